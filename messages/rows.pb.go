@@ -412,12 +412,13 @@ type FileRow struct {
 	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
 	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced. 0: before
 	// cluster version 5.
-	AgesFromMs    uint64      `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
-	LinkStamp     *LinkStamp  `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`           // empty: no link has seen this version
-	ChargedBytes  uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
-	Lock          *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                      // empty: it has no retention and never had a hold
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AgesFromMs       uint64      `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
+	LinkStamp        *LinkStamp  `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                         // empty: no link has seen this version
+	ChargedMetaBytes uint64      `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta. 0 if it was written before cluster version 6
+	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
+	Lock             *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                                    // empty: it has no retention and never had a hold
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FileRow) Reset() {
@@ -581,6 +582,13 @@ func (x *FileRow) GetLinkStamp() *LinkStamp {
 		return x.LinkStamp
 	}
 	return nil
+}
+
+func (x *FileRow) GetChargedMetaBytes() uint64 {
+	if x != nil {
+		return x.ChargedMetaBytes
+	}
+	return 0
 }
 
 func (x *FileRow) GetChargedBytes() uint64 {
@@ -1269,6 +1277,7 @@ type TenantRow struct {
 	IdempotencyKeys      uint64                 `protobuf:"varint,5,opt,name=idempotency_keys,json=idempotencyKeys,proto3" json:"idempotency_keys,omitempty"`
 	BatchKeys            uint64                 `protobuf:"varint,7,opt,name=batch_keys,json=batchKeys,proto3" json:"batch_keys,omitempty"`                                       // how many of idempotency_keys belong to items of batches
 	VersionClock         *VersionClock          `protobuf:"bytes,6,opt,name=version_clock,json=versionClock,proto3" json:"version_clock,omitempty"`                               // empty: it never had versioning
+	FileLimit            *FileLimit             `protobuf:"bytes,8,opt,name=file_limit,json=fileLimit,proto3" json:"file_limit,omitempty"`                                        // empty: none
 	UsedWhenLimitedBytes int64                  `protobuf:"varint,51,opt,name=used_when_limited_bytes,json=usedWhenLimitedBytes,proto3" json:"used_when_limited_bytes,omitempty"` // usage when the limit was set; usage never exceeds both this and the limit
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -1353,9 +1362,69 @@ func (x *TenantRow) GetVersionClock() *VersionClock {
 	return nil
 }
 
+func (x *TenantRow) GetFileLimit() *FileLimit {
+	if x != nil {
+		return x.FileLimit
+	}
+	return nil
+}
+
 func (x *TenantRow) GetUsedWhenLimitedBytes() int64 {
 	if x != nil {
 		return x.UsedWhenLimitedBytes
+	}
+	return 0
+}
+
+// Limits TenantRow.files, which counts every file row: also old versions, delete markers, parts and records.
+type FileLimit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Files         int64                  `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	FilesWhenSet  int64                  `protobuf:"varint,2,opt,name=files_when_set,json=filesWhenSet,proto3" json:"files_when_set,omitempty"` // the tenant's files when the limit was set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FileLimit) Reset() {
+	*x = FileLimit{}
+	mi := &file_messages_rows_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FileLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FileLimit) ProtoMessage() {}
+
+func (x *FileLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
+func (*FileLimit) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FileLimit) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *FileLimit) GetFilesWhenSet() int64 {
+	if x != nil {
+		return x.FilesWhenSet
 	}
 	return 0
 }
@@ -1374,7 +1443,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1455,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1468,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1441,7 +1510,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1453,7 +1522,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1466,7 +1535,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1500,7 +1569,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1512,7 +1581,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1525,7 +1594,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1574,7 +1643,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1655,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1668,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -1639,7 +1708,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1720,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1733,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1764,7 +1833,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +1845,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +1858,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1830,7 +1899,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1911,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1924,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -1886,7 +1955,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1898,7 +1967,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1911,7 +1980,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -1964,7 +2033,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2045,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2058,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *IdempotencyRow) GetPath() string {
@@ -2060,7 +2129,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2141,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2154,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2215,7 +2284,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2227,7 +2296,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2240,7 +2309,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2326,7 +2395,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2338,7 +2407,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2351,7 +2420,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2539,7 +2608,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2551,7 +2620,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2564,7 +2633,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2609,7 +2678,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2690,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2703,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2759,7 +2828,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2771,7 +2840,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2784,7 +2853,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2831,7 +2900,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2912,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +2925,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3020,7 +3089,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3032,7 +3101,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3045,7 +3114,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3186,7 +3255,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3198,7 +3267,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3211,7 +3280,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3248,7 +3317,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3260,7 +3329,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3273,7 +3342,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3319,7 +3388,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3400,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3413,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3418,7 +3487,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3430,7 +3499,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3443,7 +3512,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3547,7 +3616,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3628,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3600,7 +3669,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3681,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3694,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -3664,7 +3733,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xc5\x06\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xf3\x06\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3689,7 +3758,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fages_from_ms\x18\x11 \x01(\x04R\n" +
 	"agesFromMs\x124\n" +
 	"\n" +
-	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12#\n" +
+	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12,\n" +
+	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x124\n" +
 	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x04lock\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
@@ -3771,7 +3841,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
-	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xbb\x02\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -3782,8 +3852,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10idempotency_keys\x18\x05 \x01(\x04R\x0fidempotencyKeys\x12\x1d\n" +
 	"\n" +
 	"batch_keys\x18\a \x01(\x04R\tbatchKeys\x12=\n" +
-	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x125\n" +
-	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"\x98\x01\n" +
+	"\rversion_clock\x18\x06 \x01(\v2\x18.tiercel.v1.VersionClockR\fversionClock\x124\n" +
+	"\n" +
+	"file_limit\x18\b \x01(\v2\x15.tiercel.v1.FileLimitR\tfileLimit\x125\n" +
+	"\x17used_when_limited_bytes\x183 \x01(\x03R\x14usedWhenLimitedBytes\"G\n" +
+	"\tFileLimit\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\x03R\x05files\x12$\n" +
+	"\x0efiles_when_set\x18\x02 \x01(\x03R\ffilesWhenSet\"\x98\x01\n" +
 	"\fVersionClock\x12!\n" +
 	"\fnewest_stamp\x18\x01 \x01(\x04R\vnewestStamp\x12\x1d\n" +
 	"\n" +
@@ -4095,7 +4170,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -4112,78 +4187,80 @@ var file_messages_rows_proto_goTypes = []any{
 	(*LostRange)(nil),        // 12: tiercel.v1.LostRange
 	(*VolumeRow)(nil),        // 13: tiercel.v1.VolumeRow
 	(*TenantRow)(nil),        // 14: tiercel.v1.TenantRow
-	(*VersionClock)(nil),     // 15: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),        // 16: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),    // 17: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),       // 18: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),        // 19: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 20: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 21: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 22: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 23: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 24: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 25: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 26: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 27: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 28: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 29: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 30: tiercel.v1.Settings
-	(*JobRow)(nil),           // 31: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 32: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 33: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 34: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 35: tiercel.v1.CommandResult
-	nil,                      // 36: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 37: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 38: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 39: tiercel.v1.CommandResult.DetailsEntry
-	(*LifecycleTotals)(nil),  // 40: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 41: tiercel.v1.BackupPin
+	(*FileLimit)(nil),        // 15: tiercel.v1.FileLimit
+	(*VersionClock)(nil),     // 16: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),        // 17: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),    // 18: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),       // 19: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),        // 20: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),       // 21: tiercel.v1.SessionRow
+	(*SessionResult)(nil),    // 22: tiercel.v1.SessionResult
+	(*UploadRow)(nil),        // 23: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),   // 24: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),        // 25: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil), // 26: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),       // 27: tiercel.v1.ClusterRow
+	(*TermStart)(nil),        // 28: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 29: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 30: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 31: tiercel.v1.Settings
+	(*JobRow)(nil),           // 32: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 33: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 34: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 35: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 36: tiercel.v1.CommandResult
+	nil,                      // 37: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 38: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 39: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 40: tiercel.v1.CommandResult.DetailsEntry
+	(*LifecycleTotals)(nil),  // 41: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 42: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	36, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	37, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	37, // 4: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	38, // 4: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	5,  // 5: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 6: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	11, // 7: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	12, // 8: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	29, // 9: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	29, // 10: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	15, // 11: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	16, // 12: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 13: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	8,  // 14: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	38, // 15: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	16, // 16: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	40, // 17: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	40, // 18: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	21, // 19: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	35, // 20: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	35, // 21: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 22: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	25, // 23: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 24: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 25: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	34, // 26: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	33, // 27: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	30, // 28: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	28, // 29: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	29, // 30: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	27, // 31: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	29, // 32: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	41, // 33: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 34: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 35: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	32, // 36: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	39, // 37: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	30, // 9: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	30, // 10: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	16, // 11: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	15, // 12: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	17, // 13: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 14: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	8,  // 15: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	39, // 16: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	17, // 17: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	41, // 18: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	41, // 19: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	22, // 20: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	36, // 21: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	36, // 22: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 23: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	26, // 24: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 25: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 26: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	35, // 27: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	34, // 28: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	31, // 29: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	29, // 30: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	30, // 31: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	28, // 32: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	30, // 33: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	42, // 34: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 35: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 36: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	33, // 37: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	40, // 38: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	39, // [39:39] is the sub-list for method output_type
+	39, // [39:39] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4201,7 +4278,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -86,7 +86,7 @@ func TestComposeFile_OfItselfChangesOnlyTheAttributes(t *testing.T) {
 		assert.Len(t, r.held(after), pieces)
 		assert.Equal(t, before.Manifest, after.Manifest)
 		bytes, files := r.used()
-		assert.Equal(t, []int64{int64(10 * pieces), 1}, []int64{bytes, files})
+		assert.Equal(t, []int64{int64(10*pieces + model.MetaBytes(f.Meta)), 1}, []int64{bytes, files})
 	}
 }
 

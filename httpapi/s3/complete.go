@@ -8,21 +8,18 @@ import (
 	"fmt"
 	"net/http"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/multipart"
 	"tiercel/httpapi/s3/checksum"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
-const (
-	// completeTries bounds the tries of a completion while late repeats replace its parts.
-	completeTries = 5
-	minPartBytes  = 5 << 20 // of all parts but the last
-)
+const minPartBytes = 5 << 20 // of all parts but the last
 
 // namedPart is a part as a completion names it.
 type namedPart struct {
@@ -37,6 +34,7 @@ type namedPart struct {
 // completion is a CompleteMultipartUpload.
 type completion struct {
 	*request
+	upload *multipart.Upload
 	target string
 	named  []namedPart
 	etag   string // of the object, without quotes
@@ -51,15 +49,18 @@ func (r *request) completeUpload() error {
 	if err != nil {
 		return err
 	}
-	row, err := c.complete()
-	for try := 1; changed(err) && try < completeTries; try++ {
-		row, err = c.complete()
+	if !isUploadID(r.uploadID()) {
+		return r.uploadError(multipart.ErrNoUpload)
 	}
-	if err != nil { // another request may have done it meanwhile, or this one before, and its response was lost
-		var unknown error
-		if row, unknown = c.completed(); row == nil || unknown != nil {
-			return cmp.Or(unknown, err)
-		}
+	c.upload = r.upload(r.uploadID())
+	row, err := c.upload.Complete(r.ctx,
+		multipart.Completion{Path: c.target, ID: r.uploadID(), Choose: c.choose, Verify: c.verifyETag})
+	lost := multipart.LostPart(err)
+	if i := slices.IndexFunc(c.named, func(p namedPart) bool { return *p.PartNumber == lost }); lost != 0 && i >= 0 {
+		return c.errPart(&c.named[i])
+	}
+	if err != nil {
+		return r.uploadError(err)
 	}
 	r.setHeader(headerVersion, versionHeader(row))
 	return r.reply("CompleteMultipartUploadResult", struct {
@@ -101,81 +102,44 @@ func (r *request) readCompletion() (c *completion, err error) {
 	return c, err
 }
 
-// completed returns the object that the same request has made, if it is among the newest versions of its path, or nil.
-func (c *completion) completed() (row *messages.FileRow, err error) {
-	page, err := c.entries(&messages.List{Prefix: c.target, OnePath: true, Of: messages.List_VERSIONS, Limit: 100})
-	for _, file := range page.GetFiles() {
-		if meta := file.Row.Meta; file.Path == c.target && metaUpload.In(meta) == c.uploadID() &&
-			metaETag.In(meta) == c.etag {
-			row = file.Row // the oldest: later ones are copies of it
-		}
+func (c *completion) verifyETag(made *messages.ListedFile) error {
+	if metaETag.In(made.Row.Meta) != c.etag {
+		return multipart.ErrNoUpload
 	}
-	return row, err
+	return nil
 }
 
-func (c *completion) complete() (*messages.FileRow, error) {
-	upload, err := c.findUpload()
+// choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
+func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
+	upload := c.upload.Record
+	parts, chosen, err := c.chooseParts(upload, stored)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := c.chooseParts(upload)
-	if err != nil {
-		return nil, err
-	}
-	m, err := c.assemble(upload, chosen)
-	if err != nil {
-		return nil, err
-	}
-	req := &model.PutRequest{Path: c.target}
-	if err := c.addConditions(req); err != nil {
-		return nil, err
-	}
-	// The command also removes the upload's record, so of a completion and an abort only one succeeds.
-	m.File.Conditions = &messages.Conditions{
-		MustNotExist: req.MustNotExist, Versions: req.Versions, Source: model.UploadsDir + c.uploadID(),
-		SourceVersion: upload.Version,
-	}
-	row, err := c.compose(m)
-	if err == nil {
-		_ = c.abort(c.uploadID()) // frees the parts that were not named; what it misses expires
-	}
-	return row, err
-}
-
-// assemble describes the object that consists of the chosen parts.
-func (c *completion) assemble(upload *messages.FileRow, chosen []*messages.FileRow) (*messages.ComposeFile, error) {
-	file := &messages.FileAttributes{
-		Tenant: c.Tenant, Path: c.target, ContentType: upload.ContentType, Tier: tierIn(upload, metaTier),
-		TierAsked: tierIn(upload, metaRequested), Lock: deferredLock(upload),
-	}
-	m := &messages.ComposeFile{File: file, Directory: model.PartsDir + c.uploadID()}
-	for i, row := range chosen {
-		file.Crc32C = model.JoinChecksums(file.Crc32C, row.Crc32C, row.SizeBytes)
-		file.SizeBytes += row.SizeBytes
-		m.Parts = append(m.Parts,
-			&messages.ComposePart{Name: multipart.PartName(*c.named[i].PartNumber), Version: row.Version})
-	}
-	if c.size >= 0 && c.size != int64(file.SizeBytes) {
+	if size, _ := parts.Sum(); c.size >= 0 && c.size != int64(size) {
 		return nil, s3err.InvalidRequest(
-			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d",
-			file.SizeBytes, c.size)
+			"The provided 'x-amz-mp-object-size' header value %d does not match what was computed: %d", size, c.size)
 	}
 	whole, err := c.wholeSum(upload, chosen)
 	if err != nil {
 		return nil, err
 	}
-	meta := model.DecodeMeta(upload.Meta)
-	for _, key := range uploadKeys {
+	file.Lock = deferredLock(upload)
+	meta := model.DecodeMeta(file.Meta)
+	for _, key := range []model.SystemKey{metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold} {
 		meta.Set(key, "")
 	}
-	meta.Set(metaETag, c.etag)
-	if meta.Set(metaUpload, c.uploadID()); whole.value != "" {
+	if meta.Set(metaETag, c.etag); whole.value != "" {
 		meta.Set(metaChecksum, whole.stored())
 	}
-	if file.Meta, err = meta.Encode(); err == nil {
-		addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	if file.Meta, err = meta.Encode(); err != nil {
+		return nil, err
 	}
-	return m, err
+	addLayout(file.Meta, chosen, metaAlgorithm.In(upload.Meta) != "")
+	req := &model.PutRequest{Path: c.target}
+	err = c.addConditions(req)
+	file.Conditions = &messages.Conditions{MustNotExist: req.MustNotExist, Versions: req.Versions}
+	return parts, err
 }
 
 func (c *completion) errPart(p *namedPart) error {
@@ -185,41 +149,42 @@ func (c *completion) errPart(p *namedPart) error {
 }
 
 // chooseParts returns the stored parts that a client names, if they are as it describes them.
-func (c *completion) chooseParts(upload *messages.FileRow) (chosen []*messages.FileRow, err error) {
+func (c *completion) chooseParts(
+	upload *messages.FileRow, stored multipart.Parts,
+) (parts multipart.Parts, chosen []*messages.FileRow, err error) {
 	if _, kind := announced(upload); c.kind != "" && kind != "" && c.kind != kind {
-		return nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete request "+
-			"must use the same checksum mode.", kind)
+		return nil, nil, s3err.InvalidRequest("The upload was created using the %s checksum mode. The complete "+
+			"request must use the same checksum mode.", kind)
 	}
-	stored, _, err := c.parts(c.uploadID()).List(c.ctx, 0, maxParts)
-	if err != nil {
-		return nil, err
-	}
-	rows, last := make(map[string]*messages.FileRow, len(stored)), int32(0)
+	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
 	for _, part := range stored {
-		rows[path.Base(part.Path)] = part.Row
+		byName[path.Base(part.Path)] = part
 	}
 	for i, p := range c.named {
 		switch {
 		case *p.PartNumber < 1:
-			return nil, s3err.InvalidArgument("PartNumber", fmt.Sprint(*p.PartNumber), "PartNumber must be >= 1")
+			return nil, nil, s3err.InvalidArgument("PartNumber", fmt.Sprint(*p.PartNumber),
+				"PartNumber must be >= 1")
 		case *p.PartNumber <= last:
-			return nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder",
+			return nil, nil, s3err.New(http.StatusBadRequest, "InvalidPartOrder",
 				"The list of parts was not in ascending order. Parts must be ordered by part number.")
 		}
 		last = *p.PartNumber
-		row := rows[multipart.PartName(last)]
+		part := byName[multipart.PartName(last)]
+		row := part.GetRow()
 		if row == nil || strings.Trim(*p.ETag, `"`) != metaETag.In(row.Meta) {
-			return nil, c.errPart(&p)
+			return nil, nil, c.errPart(&p)
 		}
 		if err := c.checkPartSum(&p, upload, row); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		if i < len(c.named)-1 && row.SizeBytes < minPartBytes {
-			return nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).With("MinSizeAllowed", minPartBytes)
+			return nil, nil, s3err.EntityTooSmall.With("ProposedSize", row.SizeBytes).
+				With("MinSizeAllowed", minPartBytes)
 		}
-		chosen = append(chosen, row)
+		parts, chosen = append(parts, part), append(chosen, row)
 	}
-	return chosen, nil
+	return parts, chosen, nil
 }
 
 // checkPartSum compares the checksum that a client names for a part with the stored one.
