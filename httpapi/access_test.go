@@ -7,36 +7,16 @@ import (
 	"sort"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
-
-// bearers are the tokens of the tests.
-type bearers map[string]*model.Principal
-
-func (b bearers) Identify(secret string, _ time.Time) (*model.Principal, error) {
-	if p := b[secret]; p != nil {
-		return p, nil
-	}
-	return nil, model.Errorf(model.CodeUnauthenticated, "authenticate", "not known")
-}
-
-var testBearers = bearers{
-	"acme-ro":    {Name: "acme-ro", Role: model.RoleReadOnly, Tenant: "acme"},
-	"acme-rw":    {Name: "acme-rw", Role: model.RoleReadWrite, Tenant: "acme"},
-	"acme-admin": {Name: "acme-admin", Role: model.RoleAdmin, Tenant: "acme"},
-	"all-ro":     {Name: "all-ro", Role: model.RoleReadOnly},
-	"all-rw":     {Name: "all-rw", Role: model.RoleReadWrite},
-	"all-admin":  {Name: "all-admin", Role: model.RoleAdmin},
-	"acme-link":  {Name: "acme-link", Role: model.RoleLink, Tenant: "acme"},
-	"all-link":   {Name: "all-link", Role: model.RoleLink},
-	"umbrella":   {Name: "umbrella", Role: model.RoleReadWrite, Tenant: "umbrella"},
-}
 
 // allowed says who may call a route, by the letters of the columns below.
 //
@@ -112,7 +92,7 @@ var callers = []struct{ letter, secret string }{
 }
 
 func guarded(t *testing.T, cfg Config) *world {
-	cfg.Tokens = testBearers
+	cfg.Tokens = fixtures.Tokens
 	w := inMemory(t, cfg)
 	w.gw.status = func() (*messages.ClusterStatusReply, error) { return &messages.ClusterStatusReply{}, nil }
 	return w
@@ -122,19 +102,20 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 	w := guarded(t, Config{})
 	var served []string
 	for _, rt := range w.server.routes {
-		key := rt.method + " " + plainPattern(rt.pattern)
+		key := rt.Method + " " + request.PlainPattern(rt.Pattern)
 		served = append(served, key)
 		who, known := allowed[key]
 		if !assert.True(t, known, "%s is not in the table of this test: say who may call it", key) {
 			continue
 		}
-		url := "http://tiercel" + strings.NewReplacer("{path}", "a", "{id}", "1").Replace(plainPattern(rt.pattern))
+		url := "http://tiercel" + strings.NewReplacer("{path}", "a", "{id}",
+			"1").Replace(request.PlainPattern(rt.Pattern))
 		for _, caller := range callers {
 			var headers []string
 			if caller.secret != "" {
 				headers = []string{"Authorization: Bearer " + caller.secret}
 			}
-			r := w.do(rt.method, url, nil, headers...)
+			r := w.do(rt.Method, url, nil, headers...)
 			name := key + " by " + caller.letter + caller.secret
 			switch {
 			case strings.Contains(who, caller.letter), who[0] == '-':
@@ -160,8 +141,9 @@ func TestAccess_EveryRouteLetsInExactlyTheRolesOfTheTable(t *testing.T) {
 // 'tiercel token create' says so to who makes one (access.Entry.Remark).
 func TestAccess_AnAdminOfATenantMayDoWhatReadWriteMay(t *testing.T) {
 	for _, rt := range New(Config{}, newFake()).routes {
-		assert.Equal(t, rt.needs.check(testBearers["acme-rw"]) == nil, rt.needs.check(testBearers["acme-admin"]) == nil,
-			"%s %s", rt.method, rt.pattern)
+		assert.Equal(t, rt.Needs.Check(fixtures.Tokens["acme-rw"]) == nil,
+			rt.Needs.Check(fixtures.Tokens["acme-admin"]) == nil,
+			"%s %s", rt.Method, rt.Pattern)
 	}
 	for key, who := range allowed {
 		assert.Equal(t, strings.Contains(who, "w"), strings.Contains(who, "a"), key)
@@ -207,9 +189,10 @@ func TestAccess_TheDocumentSaysWhoMayDoWhat(t *testing.T) {
 }
 
 func TestAccess_ARouteThatNobodyDeclaredIsClosedToAllButAdmins(t *testing.T) {
-	n := New(Config{}, newFake()).newRoute(basePath, declaration{method: "POST", path: "/cluster/self-destruct"}).needs
-	assert.False(t, n.open)
-	assert.Equal(t, needManage, n)
+	n := New(Config{}, newFake()).newRoute(request.BasePath,
+		declaration{method: "POST", path: "/cluster/self-destruct"}).Needs
+	assert.False(t, n.Open)
+	assert.Equal(t, request.NeedManage, n)
 }
 
 func TestAccess_WhatIsNoRouteWantsATokenToo(t *testing.T) {
@@ -237,7 +220,7 @@ func TestAccess_AnAuthorizationThatIsNotABearerTokenIsRefused(t *testing.T) {
 
 // The body of who may not send it is not read, whether or not they ask first.
 func TestAccess_ARefusedBodyIsNotReadAndEndsTheConnection(t *testing.T) {
-	w := overTCP(t, Config{Tokens: testBearers})
+	w := overTCP(t, Config{Tokens: fixtures.Tokens})
 	// Without asking first, up to 8 KiB arrive before anything is judged.
 	for expect, sent := range map[string]string{"": strings.Repeat("x", 16<<10), "Expect: 100-continue\r\n": ""} {
 		for token, status := range map[string]int{"": 401, "Authorization: Bearer acme-ro\r\n": 403} {
@@ -248,8 +231,8 @@ func TestAccess_ARefusedBodyIsNotReadAndEndsTheConnection(t *testing.T) {
 		}
 	}
 	assert.Empty(t, w.gw.puts)
-	assert.Equal(t, 2.0, valueOf(w.server.env.met.refusedRequests.WithLabelValues("unauthenticated")))
-	assert.Equal(t, 2.0, valueOf(w.server.env.met.refusedRequests.WithLabelValues("permission_denied")))
+	assert.Equal(t, 2.0, fixtures.ValueOf(w.server.env.Meters.RefusedRequests.WithLabelValues("unauthenticated")))
+	assert.Equal(t, 2.0, fixtures.ValueOf(w.server.env.Meters.RefusedRequests.WithLabelValues("permission_denied")))
 }
 
 func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T) {
@@ -264,7 +247,7 @@ func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T)
 		return &model.RetierResult{}, nil
 	}
 	body := func(text string) io.Reader { return bytes.NewReader([]byte(text)) }
-	api := "http://tiercel" + basePath
+	api := "http://tiercel" + request.BasePath
 	explain := api + "/cluster/placement/explain?path=/secret"
 
 	// Whatever the header says, it reaches nothing of acme's.
@@ -284,7 +267,7 @@ func TestAccess_TheTokenNamesTheTenantAndAnotherOnesDataIsNotFound(t *testing.T)
 		wantError(t, send("POST", api+"/move", body(`{"from":"/secret","to":"/mine"}`)), 404, "not_found")
 		wantError(t, send("POST", api+"/copy", body(`{"from":"/secret","to":"/mine"}`)), 404, "not_found")
 		read := send("POST", api+"/batch/read", body(`{"paths":["/secret"]}`))
-		batch := send("POST", api+"/batch", body(lineOf("/batch", "x")), "Content-Type: "+typeNDJSON)
+		batch := send("POST", api+"/batch", body(fixtures.Line("/batch", "x")), "Content-Type: "+batch.TypeNDJSON)
 		if header == "" {
 			assert.Equal(t, []entryOf{{"secret", "", "not_found"}}, readTar(t, read.body))
 			assert.Equal(t, 200, batch.status)
@@ -342,12 +325,12 @@ func TestAccess_ATenantSaysNothingWhereTheDocumentHasNone(t *testing.T) {
 	open, locked := inMemory(t, Config{}), guarded(t, Config{})
 	open.gw.status = locked.gw.status
 	for _, rt := range locked.server.routes {
-		path := plainPattern(rt.pattern)
+		path := request.PlainPattern(rt.Pattern)
 		var o struct{ Parameters json.RawMessage }
-		require.NoError(t, json.Unmarshal(doc.Paths[path][strings.ToLower(rt.method)], &o))
+		require.NoError(t, json.Unmarshal(doc.Paths[path][strings.ToLower(rt.Method)], &o))
 		said := strings.Contains(string(o.Parameters)+string(doc.Paths[path]["parameters"]), "parameters/Tenant")
-		assert.Equal(t, said, rt.needs.tenant, "%s %s: the document and routes.go say the same", rt.method, path)
-		if said || rt.method != "GET" {
+		assert.Equal(t, said, rt.Needs.Tenant, "%s %s: the document and routes.go say the same", rt.Method, path)
+		if said || rt.Method != "GET" {
 			continue
 		}
 		url := "http://tiercel" + strings.NewReplacer("{id}", "9").Replace(path)

@@ -18,7 +18,9 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/admission"
+	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -31,9 +33,9 @@ func withToken(method, target, token string) string {
 // stall sends a request with half of its body, and waits until it is in flight.
 func (w *world) stall(head string) (net.Conn, *bufio.Reader) {
 	w.t.Helper()
-	before := w.server.env.inFlight.Load()
+	before := w.server.env.InFlight.Load()
 	c, br := w.send(head+"Content-Length: 20000\r\n\r\n"+strings.Repeat("a", 10_000), false)
-	require.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() > before }, longEnough, time.Millisecond)
+	require.Eventually(w.t, func() bool { return w.server.env.InFlight.Load() > before }, longEnough, time.Millisecond)
 	return c, br
 }
 
@@ -52,28 +54,28 @@ func (w *world) readsBodies() <-chan struct{} {
 }
 
 func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
-	w := overTCP(t, Config{Tokens: testBearers, MaxRequests: 8, MaxConnectionsPerIP: 2})
+	w := overTCP(t, Config{Tokens: fixtures.Tokens, MaxRequests: 8, MaxConnectionsPerIP: 2})
 	begun := w.readsBodies()
 	for range 6 {
-		w.stall(withToken("PUT", filesPrefix+"a", "acme-rw"))
+		w.stall(withToken("PUT", request.FilesPrefix+"a", "acme-rw"))
 		<-begun
 	}
 	wantError(t, w.get("/a", "Authorization: Bearer acme-ro"), 429, "overloaded")
 	wantError(t, w.get("/a", "Authorization: Bearer all-admin", "X-Tenant-ID: acme"), 429, "overloaded")
-	assert.Equal(t, 2.0, valueOf(w.server.env.met.rejected.WithLabelValues("tenant_requests")))
+	assert.Equal(t, 2.0, fixtures.ValueOf(w.server.env.Meters.Rejected.WithLabelValues("tenant_requests")))
 	w.put("/a", []byte("x"), "Authorization: Bearer umbrella")
 	for _, owner := range []string{"b", "c"} { // the last slots
-		require.NoError(t, new(admission.Session).Admit(w.server.env.gate, admission.Claim{Owner: owner}, nil))
+		require.NoError(t, new(admission.Session).Admit(w.server.env.Gate, admission.Claim{Owner: owner}, nil))
 	}
-	assert.Equal(t, 200, w.raw(withToken("GET", basePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
+	assert.Equal(t, 200, w.raw(withToken("GET", request.BasePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
 	assert.Equal(t, 200, w.raw(probe).status)
-	assert.Equal(t, int64(6), w.server.env.inFlight.Load(), "no upload was evicted")
+	assert.Equal(t, int64(6), w.server.env.InFlight.Load(), "no upload was evicted")
 }
 
 func TestAdmission_AStreamedResponseKeepsItsSlot(t *testing.T) {
 	w := overTCP(t, Config{MaxRequests: 1})
 	w.stored("/big", pattern(20<<20))
-	c, br := w.send("GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
+	c, br := w.send("GET "+request.FilesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
 	_, err := br.ReadByte()
 	require.NoError(t, err)
 	wantError(t, w.get("/none"), 429, "overloaded")
@@ -87,7 +89,7 @@ func TestAdmission_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 		_, oldest := w.send("", false)
 		w.send("", false)
 		assert.Equal(t, 200, w.raw(probe).status)
-		assert.Equal(t, 1.0, valueOf(w.server.env.met.evictedConnections))
+		assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.EvictedConnections))
 		_, err := oldest.ReadByte()
 		assert.Equal(t, io.EOF, err)
 	}
@@ -96,13 +98,13 @@ func TestAdmission_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 func TestAdmission_BusyConnectionsAreNotEvicted(t *testing.T) {
 	w := overTCP(t, Config{MaxConnections: 1})
 	begun := w.readsBodies()
-	c, br := w.stall(withToken("PUT", filesPrefix+"a", ""))
+	c, br := w.stall(withToken("PUT", request.FilesPrefix+"a", ""))
 	<-begun
 	r, closed := w.exchange(probe, true)
 	wantError(t, r, 429, "overloaded")
 	assert.Equal(t, "1", r.header.Get("Retry-After"))
 	assert.True(t, closed)
-	assert.Equal(t, 1.0, valueOf(w.server.env.met.refusedConnections.WithLabelValues("total")))
+	assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.RefusedConnections.WithLabelValues("total")))
 	_, err := c.Write(make([]byte, 10_000))
 	require.NoError(t, err)
 	assert.Equal(t, 201, readReply(t, br, "PUT").status)
@@ -118,7 +120,7 @@ func signedProtocol(t *testing.T, cfg Config, check func(time.Time) error) (*wor
 		var err error
 		early := r.Context()
 		if string(ctx.Path()) == "/signed" {
-			err = r.Admit(pipeline.Caller{Who: testBearers["acme-rw"], Tenant: "acme", Check: check})
+			err = r.Admit(pipeline.Caller{Who: fixtures.Tokens["acme-rw"], Tenant: "acme", Check: check})
 		}
 		if err == nil {
 			err = r.Reserve(int64(ctx.QueryArgs().GetUintOrZero("reserve")))
@@ -142,24 +144,24 @@ func TestAdmission_AnonymousRequestsHaveASmallShareOfTheirOwn(t *testing.T) {
 	}
 	assert.Eventually(t, func() bool { return w.server.connections() == 6 }, longEnough, time.Millisecond)
 	assert.Equal(t, []int{429, 200}, []int{status("/form"), status("/signed")})
-	assert.Zero(t, w.server.env.batches.held.Load())
+	assert.Zero(t, w.server.env.Batches.Held.Load())
 }
 
-// revocable is testBearers until it is revoked.
+// revocable is Tokens until it is revoked.
 type revocable struct{ revoked atomic.Bool }
 
 func (r *revocable) Identify(secret string, now time.Time) (*model.Principal, error) {
 	if r.revoked.Load() {
 		secret = ""
 	}
-	return testBearers.Identify(secret, now)
+	return fixtures.Tokens.Identify(secret, now)
 }
 
 func TestRevocation_EndsAnUpload(t *testing.T) {
 	tokens := new(revocable)
 	w := overTCP(t, Config{Tokens: tokens, RecheckInterval: 500 * time.Millisecond})
 	begun := w.readsBodies()
-	c, br := w.stall(withToken("PUT", filesPrefix+"a", "acme-rw"))
+	c, br := w.stall(withToken("PUT", request.FilesPrefix+"a", "acme-rw"))
 	<-begun
 	tokens.revoked.Store(true)
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(longEnough)))
@@ -174,11 +176,11 @@ func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
 	tokens := new(revocable)
 	w := overTCP(t, Config{Tokens: tokens, RecheckInterval: 5 * time.Millisecond})
 	w.stored("/big", pattern(20<<20))
-	_, br := w.send(withToken("GET", filesPrefix+"big", "all-ro")+"\r\n", false)
+	_, br := w.send(withToken("GET", request.FilesPrefix+"big", "all-ro")+"\r\n", false)
 	_, err := br.Peek(1)
 	require.NoError(t, err)
 	tokens.revoked.Store(true)
-	require.Eventually(t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	require.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 	err = readReply(t, br, "GET").err
 	assert.Error(t, err)
 	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -192,14 +194,6 @@ func TestRevocation_EndsBodyAndContextOfAnotherProtocol(t *testing.T) {
 	assert.ErrorIs(t, <-ended, context.Canceled)
 }
 
-func TestRevocation_IncludesALowerRoleOrAnotherTenant(t *testing.T) {
-	for secret, valid := range map[string]bool{
-		"acme-rw": true, "acme-admin": true, "acme-ro": false, "umbrella": false,
-	} {
-		assert.Equal(t, valid, tokenCheck(testBearers, secret, testBearers["acme-rw"])(time.Time{}) == nil, secret)
-	}
-}
-
 func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 	get := func(w *world, target, host string) reply {
 		return w.raw("GET " + target + " HTTP/1.1\r\nHost: " + host + "\r\nAuthorization: Bearer all-admin\r\n\r\n")
@@ -207,24 +201,12 @@ func TestHost_ANodeWithoutTokensRejectsUnknownNames(t *testing.T) {
 	cfg := Config{Hosts: admission.Hosts{"node.example"}}
 	open := inMemory(t, cfg)
 	other, _ := signedProtocol(t, cfg, nil)
-	for _, target := range []string{"/", "/metrics", basePath + "/whoami"} {
+	for _, target := range []string{"/", "/metrics", request.BasePath + "/whoami"} {
 		assert.Contains(t, string(get(open, target, "site.example").body), "--allowed-hosts", target)
 		assert.Equal(t, 200, get(open, target, "node.example:8880").status, target)
 	}
 	assert.Equal(t, 403, get(other, "/signed", "site.example").status)
 	assert.Equal(t, 200, get(other, "/signed", "node.example").status)
 	assert.Equal(t, 200, get(open, "/healthz", "site.example").status)
-	assert.Equal(t, 200, get(guarded(t, cfg), basePath+"/whoami", "site.example").status)
-}
-
-func TestAdmission_TheMemoryOfAFormMovesToItsTenant(t *testing.T) {
-	s := newEnv(t.Context(), Config{}, nil)
-	r := (*request)(s.begin(new(fasthttp.RequestCtx), s.protocolRoutes("other", struct{ pipeline.Protocol }{})[0]))
-	held := func() []int64 { return []int64{s.anonymous.held.Load(), s.batches.held.Load()} }
-	require.NoError(t, r.Reserve(1000))
-	assert.Equal(t, []int64{1000, 0}, held())
-	require.NoError(t, r.Admit(pipeline.Caller{Who: testBearers["acme-rw"]}))
-	assert.Equal(t, []int64{0, 1000}, held())
-	(*call)(r).end()
-	assert.Equal(t, []int64{0, 0}, held())
+	assert.Equal(t, 200, get(guarded(t, cfg), request.BasePath+"/whoami", "site.example").status)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -64,7 +63,8 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	assert.JSONEq(t, `{"files":[
 	 {"tenant":"acme","path":"/a","version":7,"size_bytes":10,"state":"lost","volume_ids":[3,4]},
 	 {"tenant":"acme","path":"/b \"q\"","version":8,"size_bytes":11,"state":"stranded","volume_ids":[5]},
-	 {"tenant":"zeta","path":"/c","version":9,"size_bytes":0,"state":"damaged","volume_ids":[6]}],"next_cursor":""}`, all)
+	 {"tenant":"zeta","path":"/c","version":9,"size_bytes":0,"state":"damaged","volume_ids":[6]}],
+"next_cursor":""}`, all)
 	first, next := get("?state=damaged&limit=2")
 	assert.Contains(t, first, `"files":[]`, "a page that names none need not be the last")
 	second, end := get("?state=damaged&limit=2&cursor=" + url.QueryEscape(next))
@@ -76,14 +76,6 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	e := wantError(t, w.do("GET", affectedURL+"?state=lost&limit=2&cursor="+url.QueryEscape(next), nil), 400,
 		"invalid_argument")
 	assert.Contains(t, e.Error.Message, "not one of this listing")
-}
-
-func TestAffected_ACursorMayNameTheLongestPath(t *testing.T) {
-	place := "f/" + string(make([]byte, 64)) + "\x00" + string(make([]byte, model.MaxStoredPathBytes)) +
-		"\x00\x00" + "00000000"
-	got, err := decodeCursor(encodeCursor("acme", "affected", "lost", place), "acme", "affected", "lost")
-	require.NoError(t, err)
-	assert.Equal(t, place, got)
 }
 
 func TestAffected_EveryWayToAskWrongly(t *testing.T) {

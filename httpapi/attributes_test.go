@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
 )
 
 func TestAttributes_ThatAnOlderProgramHasStoredSetNoOtherHeaders(t *testing.T) {
-	w, at := inMemory(t, Config{}), "http://tiercel"+basePath
+	w, at := inMemory(t, Config{}), "http://tiercel"+request.BasePath
 	_, err := w.gw.Put(t.Context(), &model.PutRequest{
 		Tenant: model.DefaultTenant, Path: "/a", Size: 9, Body: strings.NewReader("some page"),
 		ContentType: "text/plain\r\nPoison: 1",

@@ -10,6 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 )
 
 // auditTrail is what a server with tokens told of, each apart.
@@ -26,11 +28,11 @@ func withAuditTrail(t *testing.T) (*world, *auditTrail) {
 func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T) {
 	w, received := withAuditTrail(t)
 	refusals := 0
-	for _, rt := range append(w.server.routes, w.server.stray(noRoute)) {
-		key := rt.method + " " + plainPattern(rt.pattern)
-		method, url := rt.method, "http://tiercel"+
-			strings.NewReplacer("{path}", "a", "{id}", "1").Replace(plainPattern(rt.pattern))
-		if rt.pattern == "unknown" {
+	for _, rt := range append(w.server.routes, w.server.stray(request.NoRoute)) {
+		key := rt.Method + " " + request.PlainPattern(rt.Pattern)
+		method, url := rt.Method, "http://tiercel"+
+			strings.NewReplacer("{path}", "a", "{id}", "1").Replace(request.PlainPattern(rt.Pattern))
+		if rt.Pattern == "unknown" {
 			method, url = "GET", "http://tiercel/nowhere"
 		}
 		for _, caller := range callers {
@@ -51,18 +53,18 @@ func TestRefused_EveryRefusalOfEveryRouteIsToldOnceAndNothingElseIs(t *testing.T
 				continue
 			}
 			a := all[0]
-			assert.Equal(t, rt.needs.audited && status == 403, len(received.done) == 1,
+			assert.Equal(t, rt.Needs.Audited && status == 403, len(received.done) == 1,
 				"%s: a known token that would manage is in the log of actions", name)
 			assert.Equal(t, status, a.Status, name)
 			assert.Equal(t, map[int]string{401: "unauthenticated", 403: "permission_denied"}[status], a.Outcome, name)
-			assert.Equal(t, plainPattern(rt.pattern), a.Route, name)
-			assert.Equal(t, rt.method, a.Method, name)
+			assert.Equal(t, request.PlainPattern(rt.Pattern), a.Route, name)
+			assert.Equal(t, rt.Method, a.Method, name)
 			if status == 401 {
 				assert.Empty(t, a.Name, name)
 				assert.Empty(t, a.Role, name)
 			} else {
-				assert.Equal(t, testBearers[caller.secret].Name, a.Name, name)
-				assert.Equal(t, testBearers[caller.secret].Role, a.Role, name)
+				assert.Equal(t, fixtures.Tokens[caller.secret].Name, a.Name, name)
+				assert.Equal(t, fixtures.Tokens[caller.secret].Role, a.Role, name)
 			}
 			assert.NotEmpty(t, a.Remote, name)
 			assert.WithinDuration(t, time.Now(), a.At, longEnough, name)
@@ -108,7 +110,7 @@ func TestRefused_NothingThatWasSentIsRepeated(t *testing.T) {
 			assert.NotContains(t, string(line), sent, name)
 		}
 		assert.Less(t, len(line), 1<<10, name)
-		assert.Equal(t, basePath+"/files/{path}", received.refused[0].Route, name)
+		assert.Equal(t, request.BasePath+"/files/{path}", received.refused[0].Route, name)
 		assert.NotEmpty(t, received.refused[0].Detail, "%s: why", name)
 	}
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
 func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 	var received []Action
 	w := guarded(t, Config{Audit: func(a Action) { received = append(received, a) }})
-	api := "http://tiercel" + basePath
+	api := "http://tiercel" + request.BasePath
 	send := func(method, path, body, token string) reply {
 		var from io.Reader
 		if body != "" {
@@ -55,15 +56,17 @@ func TestAudit_TellsWhoAskedForWhatAndWhatCameOfIt(t *testing.T) {
 		})
 	}
 	assert.Equal(t, []line{
-		{"all-admin admin", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub",
+		{"all-admin admin", "", "POST", request.BasePath + "/cluster/scrub", request.BasePath + "/cluster/scrub",
 			`{"bandwidth_limit_bytes_per_second":5}`, Done, 202},
-		{"all-admin admin", "", "POST", basePath + "/cluster/workers/{id}/drain",
-			basePath + "/cluster/workers/n-2/drain?dry_run=true", "", Done, 200},
-		{"all-admin admin", "", "POST", basePath + "/cluster/master/promote", basePath + "/cluster/master/promote",
+		{"all-admin admin", "", "POST", request.BasePath + "/cluster/workers/{id}/drain",
+			request.BasePath + "/cluster/workers/n-2/drain?dry_run=true", "", Done, 200},
+		{"all-admin admin", "", "POST", request.BasePath + "/cluster/master/promote",
+			request.BasePath + "/cluster/master/promote",
 			`{"who":"x"}`, "invalid_argument", 400},
-		{"all-rw read-write", "", "POST", basePath + "/cluster/scrub", basePath + "/cluster/scrub", "",
+		{"all-rw read-write", "", "POST", request.BasePath + "/cluster/scrub", request.BasePath + "/cluster/scrub", "",
 			"permission_denied", 403},
-		{"acme-admin admin", "acme", "DELETE", basePath + "/cluster/workers/{id}", basePath + "/cluster/workers/n-2",
+		{"acme-admin admin", "acme", "DELETE", request.BasePath + "/cluster/workers/{id}",
+			request.BasePath + "/cluster/workers/n-2",
 			"", "permission_denied", 403},
 	}, got)
 }
@@ -74,10 +77,11 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 	w.gw.license, w.gw.backup.content = &messages.LicenseInfo{Level: "free"}, []byte("snapshot")
 	managed := 0
 	for _, rt := range w.server.routes {
-		key := rt.method + " " + plainPattern(rt.pattern)
-		url := "http://tiercel" + strings.NewReplacer("{path}", "a", "{id}", "1").Replace(plainPattern(rt.pattern))
+		key := rt.Method + " " + request.PlainPattern(rt.Pattern)
+		url := "http://tiercel" + strings.NewReplacer("{path}", "a", "{id}",
+			"1").Replace(request.PlainPattern(rt.Pattern))
 		for _, who := range []string{"all-admin", "all-ro"} {
-			w.do(rt.method, url, nil, "Authorization: Bearer "+who)
+			w.do(rt.Method, url, nil, "Authorization: Bearer "+who)
 			if allowed[key] != "A" {
 				continue // of one tenant's files, or it changes nothing
 			}
@@ -85,7 +89,7 @@ func TestAudit_EveryRouteThatManagesTheClusterIsInItDoneAndRefused(t *testing.T)
 			select {
 			case a := <-received:
 				assert.Equal(t, who, a.Name, key)
-				assert.Equal(t, plainPattern(rt.pattern), a.Route)
+				assert.Equal(t, request.PlainPattern(rt.Pattern), a.Route)
 				assert.Equal(t, who == "all-ro", a.Outcome == "permission_denied", key)
 			case <-time.After(longEnough):
 				assert.Fail(t, "not in the audit log", "%s by %s", key, who)
@@ -103,13 +107,13 @@ func TestAudit_OfAQueryOnlyWhatIsKnownIsRepeated(t *testing.T) {
 	w.do("DELETE", storageURL+"/cluster/workers/n-2?force=true&password=hunter2&hunter3", nil,
 		"Authorization: Bearer all-admin")
 	require.Len(t, received, 1)
-	assert.Equal(t, basePath+"/cluster/workers/n-2?force=true&…&…", received[0].Subject)
+	assert.Equal(t, request.BasePath+"/cluster/workers/n-2?force=true&…&…", received[0].Subject)
 }
 
 func TestAudit_WithoutAuthenticationAnybodyIsNamed(t *testing.T) {
 	var received []Action
 	w := inMemory(t, Config{Audit: func(a Action) { received = append(received, a) }})
-	require.Equal(t, 202, w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", nil).status)
+	require.Equal(t, 202, w.do("POST", "http://tiercel"+request.BasePath+"/cluster/scrub", nil).status)
 	require.Len(t, received, 1)
 	assert.Equal(t, "anybody", received[0].Name)
 }
@@ -119,9 +123,9 @@ func TestAudit_ABodyIsRepeatedOnlyInItsBeginning(t *testing.T) {
 	w := inMemory(t, Config{Audit: func(a Action) { received = append(received, a) }})
 	long := append([]byte(`{"who":"`), bytes.Repeat([]byte("x"), 10_000)...)
 	require.Equal(t, 400,
-		w.do("POST", "http://tiercel"+basePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
+		w.do("POST", "http://tiercel"+request.BasePath+"/cluster/scrub", bytes.NewReader(append(long, `"}`...))).status)
 	require.Len(t, received, 1)
-	assert.Len(t, received[0].Body, maxAuditedBodyBytes)
+	assert.Len(t, received[0].Body, request.MaxAuditedBodyBytes)
 }
 
 // Whatever somebody sends by mistake where no token belongs, the log has none.

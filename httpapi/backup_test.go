@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -64,7 +65,7 @@ func TestBackup_StreamsTheSnapshotAndNamesItsIndex(t *testing.T) {
 	assert.Equal(t, "2", r.header.Get("X-Backup-Generation"))
 	assert.Equal(t, "c-1", r.header.Get("X-Cluster-Id"))
 	assert.Equal(t, "345678", r.header.Get("Content-Length"))
-	assert.Zero(t, w.server.env.inFlight.Load())
+	assert.Zero(t, w.server.env.InFlight.Load())
 
 	wantError(t, w.do("GET", backupURL+"?from=1", nil), 400, "invalid_argument")
 	w.gw.backup.gone = 1
@@ -115,7 +116,7 @@ func TestStatus_SaysHowMuchARecoveryWouldMiss(t *testing.T) {
 func TestBackup_ReportsTheProgressOfItsSnapshotOnlyOnRequest(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.gw.backup.content, w.gw.backup.polls = []byte("catalog"), 3
-	const request = "GET " + basePath + "/cluster/backup HTTP/1.1\r\nHost: t\r\n"
+	const request = "GET " + request.BasePath + "/cluster/backup HTTP/1.1\r\nHost: t\r\n"
 	assert.Equal(t, "catalog", string(w.raw(request+"\r\n").body))
 	pending := "0"
 	for range 3 {

@@ -12,17 +12,21 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
 func TestBatch_CanNameOnlyItsFailures(t *testing.T) {
 	w := inMemory(t, Config{})
 	post := func(body string) []byte {
-		return w.do("POST", batchURL+"?answer=failures", strings.NewReader(body), "Content-Type: "+typeNDJSON).body
+		return w.do("POST", batchURL+"?answer=failures", strings.NewReader(body),
+			"Content-Type: "+batch.TypeNDJSON).body
 	}
-	assert.JSONEq(t, `{"items":[],"stored":1,"failed":0}`, string(post(lineOf("/a", "x"))))
+	assert.JSONEq(t, `{"items":[],"stored":1,"failed":0}`, string(post(fixtures.Line("/a", "x"))))
 	var answer api.BatchAnswer
-	require.NoError(t, json.Unmarshal(post(strings.Repeat(lineOf("/a", "x")+lineOf("/../b", "x"), 2)), &answer))
+	require.NoError(t,
+		json.Unmarshal(post(strings.Repeat(fixtures.Line("/a", "x")+fixtures.Line("/../b", "x"), 2)), &answer))
 	require.Len(t, answer.Items, 2)
 	assert.Equal(t, []int{1, 3, 2, 2}, []int{
 		answer.Items[0].Index, answer.Items[1].Index, answer.Stored, answer.Failed,
@@ -31,20 +35,20 @@ func TestBatch_CanNameOnlyItsFailures(t *testing.T) {
 
 func TestBatch_WithAWrongChecksumStoresNothing(t *testing.T) {
 	w := inMemory(t, Config{})
-	body := lineOf("/first", "x") + lineOf("/last", strings.Repeat("y", 100_000))
+	body := fixtures.Line("/first", "x") + fixtures.Line("/last", strings.Repeat("y", 100_000))
 	sum := sha256.Sum256([]byte(body))
 	digest := "Content-Digest: sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 	for _, header := range []string{digest, "X-Checksum-Crc32c: mnG7TA==", "Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg=="} {
-		r := w.do("POST", batchURL, strings.NewReader(body+"\n"), "Content-Type: "+typeNDJSON, header)
+		r := w.do("POST", batchURL, strings.NewReader(body+"\n"), "Content-Type: "+batch.TypeNDJSON, header)
 		require.Equal(t, 404, w.get("/first").status, "an item of a damaged batch")
 		wantError(t, r, 400, "invalid_argument")
 	}
-	assert.Equal(t, 2, w.postBatch("", typeNDJSON, []byte(body), digest).Stored)
+	assert.Equal(t, 2, w.postBatch("", batch.TypeNDJSON, []byte(body), digest).Stored)
 }
 
 func TestBatch_MetadataOfRecordsObeysTheRulesOfHeaders(t *testing.T) {
 	w := inMemory(t, Config{})
-	answer := w.postBatch("", typeRecords, recordsOf(t,
+	answer := w.postBatch("", batch.TypeRecords, fixtures.Records(t,
 		&messages.BatchRecord{Path: "a", Meta: map[string]string{"Run": "7"}},
 		&messages.BatchRecord{Path: "b", Meta: map[string]string{"/etag": "hidden"}},
 		&messages.BatchRecord{Path: "c", Meta: map[string]string{"a": "b\r\nSet-Cookie: c"}},
@@ -64,16 +68,6 @@ func TestBatchStat_NeedsAMaster(t *testing.T) {
 	w.gw.unchecked = true
 	w.stored("/a", []byte("x"))
 	wantError(t, w.do("POST", batchURL+"/stat", strings.NewReader(`{"paths":["/a"]}`)), 503, "no_master")
-}
-
-func TestBatchStat_DoubtsContentWithoutASoundReplica(t *testing.T) {
-	v := openVolume(1, 2, "n-1", "n-2")
-	stat := &messages.StatReply{Volumes: []*messages.VolumeRow{v}, Away: []string{"n-1"}}
-	assert.False(t, inDoubt(stat))
-	v.Members[1].Damaged = true
-	assert.True(t, inDoubt(stat))
-	v.Members[1].Damaged, v.Lost = false, []*messages.LostRange{{To: 1}}
-	assert.True(t, inDoubt(stat))
 }
 
 func TestBatchRead_CutsRanges(t *testing.T) {
@@ -105,19 +99,14 @@ func TestBatch_MarksTheKeysOfItsItems(t *testing.T) {
 		assert.True(t, strings.HasPrefix(it.IdempotencyKey, model.BatchKeyMark), "%q", it.IdempotencyKey)
 		return nil
 	}
-	assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", "x")), "Idempotency-Key: k").Stored)
+	assert.Equal(t, 1, w.postBatch("", batch.TypeNDJSON, []byte(fixtures.Line("/a", "x")), "Idempotency-Key: k").Stored)
 }
 
 func TestBatch_WithAKeyNamesEachPathOnlyOnce(t *testing.T) {
 	w := inMemory(t, Config{})
-	body := []byte(lineOf("/a", "old") + lineOf("/a", "new") + lineOf("/b", "x"))
-	assert.Equal(t, 3, w.postBatch("", typeNDJSON, body).Stored)
-	keyed := w.postBatch("", typeNDJSON, body, "Idempotency-Key: k")
+	body := []byte(fixtures.Line("/a", "old") + fixtures.Line("/a", "new") + fixtures.Line("/b", "x"))
+	assert.Equal(t, 3, w.postBatch("", batch.TypeNDJSON, body).Stored)
+	keyed := w.postBatch("", batch.TypeNDJSON, body, "Idempotency-Key: k")
 	assert.Equal(t, 2, keyed.Stored, "a repeat could store the old content last")
 	assert.Equal(t, 400, keyed.Items[1].Status)
-}
-
-func TestTarChecksum_IsTheSumOfBytesWithABlankChecksumField(t *testing.T) {
-	assert.EqualValues(t, 504*0xff+8*' ', tarChecksum([]byte(strings.Repeat("\xff", tarBlock))))
-	assert.EqualValues(t, 63*36+8*' ', tarChecksum([]byte(strings.Repeat("\x01\x02\x03\x04\x05\x06\x07\x08", 64))))
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
@@ -29,7 +31,7 @@ func readTar(t *testing.T, body []byte) (out []entryOf) {
 		require.NoError(t, err)
 		content, err := io.ReadAll(r)
 		require.NoError(t, err)
-		out = append(out, entryOf{h.Name, string(content), h.PAXRecords[paxError]})
+		out = append(out, entryOf{h.Name, string(content), h.PAXRecords[batch.PaxError]})
 	}
 }
 
@@ -49,11 +51,11 @@ func TestBatchRead_FilesComeInTheOrderAskedFor(t *testing.T) {
 	r := w.readBatch(`{"paths":["/models/large","/models/none","/models/a","/läng","/models/empty","` + long +
 		`","/models/a"]}`)
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.Equal(t, typeTar, r.header.Get("Content-Type"))
+	assert.Equal(t, batch.TypeTar, r.header.Get("Content-Type"))
 	assert.Equal(t, []entryOf{{"models/large", large, ""}, {"models/none", "", "not_found"}, {"models/a", "one", ""},
 		{"läng", "umlaut", ""},
 		{"models/empty", "", ""}, {long[1:], "", "not_found"}, {"models/a", "one", ""}}, readTar(t, r.body))
-	assert.Zero(t, w.server.env.batches.held.Load())
+	assert.Zero(t, w.server.env.Batches.Held.Load())
 }
 
 func TestBatchRead_KeepsTenantsApart(t *testing.T) {
@@ -76,7 +78,7 @@ func TestBatchRead_WhatIsReadCanBeStoredAgain(t *testing.T) {
 		paths = append(paths, fmt.Sprintf(`"/models/%d"`, i))
 	}
 	archive := w.readBatch(`{"paths":[` + strings.Join(paths, ",") + `]}`).body
-	b := w.postBatch("?prefix=/again", typeTar, archive)
+	b := w.postBatch("?prefix=/again", batch.TypeTar, archive)
 	require.Equal(t, 300, b.Stored)
 	assert.Equal(t, pattern(299), w.get("/again/models/299").body)
 }
@@ -95,7 +97,7 @@ func TestBatchRead_OneThatFailsIsReportedUntilItHasBegunAndCutsAfterThat(t *test
 	assert.Equal(t, []entryOf{{"a", "", "corrupt"}}, readTar(t, w.readBatch(`{"paths":["/a"]}`).body))
 	r := w.readBatch(`{"paths":["/a","/b"]}`)
 	assert.Error(t, r.err, "cut, never made to look whole")
-	assert.Equal(t, 1.0, valueOf(w.server.env.met.cutResponses))
+	assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.CutResponses))
 }
 
 func TestBatchRead_WithoutAMasterSaysSo(t *testing.T) {
@@ -119,8 +121,8 @@ func TestBatchRead_RefusesWhatIsNoList(t *testing.T) {
 	wantError(t, w.readBatch(`{"paths":["/a`+strings.Repeat(`","/a`, model.MaxBatchReadPaths)+`"]}`), 413, "too_large")
 	wantError(t,
 		w.raw(fmt.Sprintf("POST /api/v1/storage/batch/read HTTP/1.1\r\nHost: t\r\nContent-Length: %d\r\n\r\n",
-			maxPathsBytes+1)+strings.Repeat(" ", 9<<10)), 413, "too_large")
+			batch.MaxPathsBytes+1)+strings.Repeat(" ", 9<<10)), 413, "too_large")
 	wantError(t, w.raw("POST /api/v1/storage/batch/read HTTP/1.0\r\nContent-Length: 16\r\n\r\n{\"paths\":[\"/a\"]}"),
 		400, "invalid_argument")
-	assert.Zero(t, w.server.env.batches.held.Load())
+	assert.Zero(t, w.server.env.Batches.Held.Load())
 }

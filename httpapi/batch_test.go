@@ -3,7 +3,6 @@ package httpapi
 import (
 	"archive/tar"
 	"bytes"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,9 +13,13 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/encoding/protodelim"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
 	"tiercel/messages"
 )
@@ -53,7 +56,7 @@ func (b *batchBodyOf) outcomes(t *testing.T) (out []string) {
 		word := fmt.Sprint(it.Status)
 		if it.Error != nil {
 			word = it.Error.Code
-			assert.Equal(t, statuses[model.Code(word)].status, it.Status)
+			assert.Equal(t, render.Statuses[model.Code(word)].Code, it.Status)
 			assert.NotEmpty(t, it.Error.RequestID)
 		}
 		out = append(out, it.Path+" "+word)
@@ -61,7 +64,7 @@ func (b *batchBodyOf) outcomes(t *testing.T) (out []string) {
 	return out
 }
 
-// postBatch sends a batch that is read to its end.
+// Post sends a batch that is read to its end.
 func (w *world) postBatch(query, format string, body []byte, headers ...string) batchBodyOf {
 	w.t.Helper()
 	r := w.do("POST", batchURL+query, bytes.NewReader(body), append(headers, "Content-Type: "+format)...)
@@ -77,53 +80,16 @@ func decodeBatch(t *testing.T, r reply) (b batchBodyOf) {
 	return b
 }
 
-// tarOf makes an archive; a header without a type is a regular file.
-func tarOf(t testing.TB, entries ...any) []byte {
-	t.Helper()
-	var out bytes.Buffer
-	w := tar.NewWriter(&out)
-	for i := 0; i < len(entries); i++ {
-		h, ok := entries[i].(*tar.Header)
-		if !ok {
-			h = &tar.Header{Name: entries[i].(string)}
-		}
-		var content string
-		if h.Typeflag == 0 {
-			i++
-			content = entries[i].(string)
-			h.Typeflag, h.Size, h.Mode = tar.TypeReg, int64(len(content)), 0o600
-		}
-		require.NoError(t, w.WriteHeader(h))
-		_, err := io.WriteString(w, content)
-		require.NoError(t, err)
-	}
-	require.NoError(t, w.Close())
-	return out.Bytes()
-}
-
-func lineOf(path, content string, more ...string) string {
-	return fmt.Sprintf("{\"path\":%q,\"data_base64\":%q%s}\n", path, base64.StdEncoding.EncodeToString([]byte(content)),
-		strings.Join(more, ""))
-}
-
-func recordsOf(t testing.TB, records ...*messages.BatchRecord) []byte {
-	var out bytes.Buffer
-	for _, r := range records {
-		_, err := protodelim.MarshalTo(&out, r)
-		require.NoError(t, err)
-	}
-	return out.Bytes()
-}
-
 func TestBatch_EveryFormatStoresWhatIsInIt(t *testing.T) {
 	large := string(pattern(100_000))
 	bodies := map[string][]byte{
-		typeTar: tarOf(t, "a", "one", "b/c", large, "./empty", "", &tar.Header{
-			Name: "t", PAXRecords: map[string]string{paxTier: "3"},
+		batch.TypeTar: fixtures.Tar(t, "a", "one", "b/c", large, "./empty", "", &tar.Header{
+			Name: "t", PAXRecords: map[string]string{batch.PaxTier: "3"},
 		}, "three"),
-		typeNDJSON: []byte(lineOf("a", "one") + "\n" + lineOf("/b/c", large) + lineOf("empty", "") +
-			strings.TrimSpace(lineOf("t", "three", `,"tier":3`))),
-		typeRecords: recordsOf(t, &messages.BatchRecord{Path: "a", Data: []byte("one")},
+		batch.TypeNDJSON: []byte(fixtures.Line("a", "one") + "\n" + fixtures.Line("/b/c",
+			large) + fixtures.Line("empty", "") +
+			strings.TrimSpace(fixtures.Line("t", "three", `,"tier":3`))),
+		batch.TypeRecords: fixtures.Records(t, &messages.BatchRecord{Path: "a", Data: []byte("one")},
 			&messages.BatchRecord{Path: "/b/c", Data: []byte(large)},
 			&messages.BatchRecord{Path: "empty"}, &messages.BatchRecord{Path: "t", Data: []byte("three"), Tier: 3}),
 	}
@@ -148,14 +114,15 @@ func TestBatch_EveryFormatStoresWhatIsInIt(t *testing.T) {
 				assert.Equal(t, content, string(w.get("/vectors/x"+path, "X-Tenant-ID: acme").body), format)
 			}
 			assert.Equal(t, 404, w.get("/vectors/x/a").status, "another tenant")
-			assert.Zero(t, w.server.env.batches.held.Load(), "all memory came back")
+			assert.Zero(t, w.server.env.Batches.Held.Load(), "all memory came back")
 		}
 	}
 }
 
 func TestBatch_EqualPathsTakeEffectInOrder(t *testing.T) {
 	w := inMemory(t, Config{})
-	b := w.postBatch("", typeNDJSON, []byte(lineOf("/a", "1")+lineOf("a", "2")+lineOf("/a", "3")))
+	b := w.postBatch("", batch.TypeNDJSON,
+		[]byte(fixtures.Line("/a", "1")+fixtures.Line("a", "2")+fixtures.Line("/a", "3")))
 	assert.Equal(t, []string{"/a 201", "/a 200", "/a 200"}, b.outcomes(t))
 	assert.Equal(t, "3", string(w.get("/a").body))
 }
@@ -169,15 +136,16 @@ func TestBatch_ABadItemFailsAlone(t *testing.T) {
 		body         []byte
 		want         []string
 	}{
-		{"paths", typeNDJSON,
-			[]byte(lineOf("/a", "1") + lineOf("../etc/passwd", "x") + lineOf("/b//c", "x") + lineOf("", "x") +
-				lineOf("/"+strings.Repeat("p", 1024), "x") + lineOf("/z", "2")),
+		{"paths", batch.TypeNDJSON,
+			[]byte(fixtures.Line("/a", "1") + fixtures.Line("../etc/passwd", "x") + fixtures.Line("/b//c",
+				"x") + fixtures.Line("", "x") +
+				fixtures.Line("/"+strings.Repeat("p", 1024), "x") + fixtures.Line("/z", "2")),
 			[]string{
 				"/p/a 201", "../etc/passwd invalid_argument", "/b//c invalid_argument", " invalid_argument",
-				clip("/"+strings.Repeat("p", 1024)) + " invalid_argument", "/p/z 201",
+				parse.Clip("/"+strings.Repeat("p", 1024)) + " invalid_argument", "/p/z 201",
 			}},
-		{"lines", typeNDJSON,
-			[]byte("{\n[]\nnull\n" + lineOf("/a", "1") + "{\"path\":\"/b\",\"data_base64\":\"=\"}\n" +
+		{"lines", batch.TypeNDJSON,
+			[]byte("{\n[]\nnull\n" + fixtures.Line("/a", "1") + "{\"path\":\"/b\",\"data_base64\":\"=\"}\n" +
 				"{\"path\":\"/c\"}\n{\"path\":\"/d\",\"data_base64\":\"\",\"tier\":4}\n" +
 				"{\"path\":\"/e\",\"data\":\"\"}\n{\"path\":\"/f\",\"path\":\"/g\",\"data_base64\":\"\"}\n\xff\n" +
 				"{\"path\":1}"),
@@ -186,28 +154,29 @@ func TestBatch_ABadItemFailsAlone(t *testing.T) {
 				"/c invalid_argument", "/d invalid_argument", " invalid_argument", " invalid_argument",
 				" invalid_argument", " invalid_argument",
 			}},
-		{"a long line", typeNDJSON, []byte(lineOf("/a", "1") + lineOf("/big", big+big) + lineOf("/z", "2")),
+		{"a long line", batch.TypeNDJSON,
+			[]byte(fixtures.Line("/a", "1") + fixtures.Line("/big", big+big) + fixtures.Line("/z", "2")),
 			[]string{"/p/a 201", " too_large", "/p/z 201"}},
-		{"a large item", typeNDJSON, []byte(lineOf("/big", big) + lineOf("/z", "2")),
+		{"a large item", batch.TypeNDJSON, []byte(fixtures.Line("/big", big) + fixtures.Line("/z", "2")),
 			[]string{"/big too_large", "/p/z 201"}},
-		{"records", typeRecords,
+		{"records", batch.TypeRecords,
 			slicesJoin([]byte{3, 1, 2, 3},
-				recordsOf(t, &messages.BatchRecord{Path: "/t", Tier: 4}, refused,
+				fixtures.Records(t, &messages.BatchRecord{Path: "/t", Tier: 4}, refused,
 					&messages.BatchRecord{Path: "/z", Data: []byte("2")})),
 			[]string{" invalid_argument", "/t invalid_argument", "/new invalid_argument", "/p/z 201"}},
-		{"an empty record", typeRecords, []byte{0}, []string{" invalid_argument"}},
-		{"large records", typeRecords,
-			recordsOf(t, &messages.BatchRecord{Path: "/big", Data: []byte(big)},
+		{"an empty record", batch.TypeRecords, []byte{0}, []string{" invalid_argument"}},
+		{"large records", batch.TypeRecords,
+			fixtures.Records(t, &messages.BatchRecord{Path: "/big", Data: []byte(big)},
 				&messages.BatchRecord{Path: "/big", Data: []byte(big + big)}, &messages.BatchRecord{Path: "/z"}),
 			[]string{"/big too_large", " too_large", "/p/z 201"}},
-		{"what is no file", typeTar,
-			tarOf(t, "a", "1", &tar.Header{Name: "d/", Typeflag: tar.TypeDir},
+		{"what is no file", batch.TypeTar,
+			fixtures.Tar(t, "a", "1", &tar.Header{Name: "d/", Typeflag: tar.TypeDir},
 				&tar.Header{Typeflag: tar.TypeXGlobalHeader, PAXRecords: map[string]string{"comment": "x"}},
 				&tar.Header{Name: "l", Linkname: "/etc/passwd", Typeflag: tar.TypeSymlink},
 				&tar.Header{Name: "h", Linkname: "a", Typeflag: tar.TypeLink},
 				&tar.Header{Name: "c", Typeflag: tar.TypeChar}, &tar.Header{Name: "f", Typeflag: tar.TypeFifo},
 				"../../etc/passwd", "x", "/abs", "2", "t", "x",
-				&tar.Header{Name: "tier", PAXRecords: map[string]string{paxTier: "7"}}, "x", "z", "3"),
+				&tar.Header{Name: "tier", PAXRecords: map[string]string{batch.PaxTier: "7"}}, "x", "z", "3"),
 			[]string{
 				"/p/a 201", "l invalid_argument", "h invalid_argument", "c invalid_argument", "f invalid_argument",
 				"../../etc/passwd invalid_argument", "/p/abs 201", "/p/t 201", "tier invalid_argument", "/p/z 201",
@@ -236,8 +205,9 @@ func TestBatch_RefusalsOfTheGatewayAreOfTheItem(t *testing.T) {
 		return nil
 	}
 	r := w.do("POST", batchURL,
-		strings.NewReader(lineOf("/quota", "")+lineOf("/licence", "")+lineOf("/broken", "")+lineOf("/a", "")),
-		"Content-Type: "+typeNDJSON)
+		strings.NewReader(fixtures.Line("/quota", "")+fixtures.Line("/licence", "")+fixtures.Line("/broken",
+			"")+fixtures.Line("/a", "")),
+		"Content-Type: "+batch.TypeNDJSON)
 	b := decodeBatch(t, r)
 	assert.Equal(t, []string{
 		"/quota quota_exceeded", "/licence license_denied", "/broken internal", "/a 201",
@@ -249,26 +219,28 @@ func TestBatch_RefusalsOfTheGatewayAreOfTheItem(t *testing.T) {
 }
 
 func TestBatch_AMalformedPlaceIsNamedAndWhatCameBeforeIsStored(t *testing.T) {
-	two := tarOf(t, "a", "1", "b", string(pattern(5000)))
-	record := recordsOf(t, &messages.BatchRecord{Path: "/a", Data: []byte("1")})
+	two := fixtures.Tar(t, "a", "1", "b", string(pattern(5000)))
+	record := fixtures.Records(t, &messages.BatchRecord{Path: "/a", Data: []byte("1")})
 	for _, c := range []struct {
 		name, format string
 		body         []byte
 		stored       int
 		says         string
 	}{
-		{"a cut archive", typeTar, two[:3*512+1000], 1, "cut"},
-		{"an archive without its end", typeTar, two[:len(two)-1024], 2, "end marker"},
-		{"an archive that is none", typeTar, bytes.Repeat([]byte("garbage "), 200), 0, "cannot be read"},
-		{"nothing", typeTar, nil, 0, "end marker"},
-		{"two archives", typeTar, slicesJoin(two, two), 2, "behind the end"},
-		{"a checksum that is wrong", typeTar, slicesJoin(two[:1024], []byte("x"), two[1025:]), 1, "cannot be read"},
-		{"a cut record", typeRecords, slicesJoin(record, record[:3]), 1, "of a record"},
-		{"a cut length", typeRecords, slicesJoin(record, []byte{0x80}), 1, "length"},
-		{"a length without end", typeRecords, slicesJoin(record, bytes.Repeat([]byte{0xff}, 11)), 1, "length"},
-		{"an absurd length", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}), 1,
+		{"a cut archive", batch.TypeTar, two[:3*512+1000], 1, "cut"},
+		{"an archive without its end", batch.TypeTar, two[:len(two)-1024], 2, "end marker"},
+		{"an archive that is none", batch.TypeTar, bytes.Repeat([]byte("garbage "), 200), 0, "cannot be read"},
+		{"nothing", batch.TypeTar, nil, 0, "end marker"},
+		{"two archives", batch.TypeTar, slicesJoin(two, two), 2, "behind the end"},
+		{"a checksum that is wrong", batch.TypeTar, slicesJoin(two[:1024], []byte("x"), two[1025:]), 1,
+			"cannot be read"},
+		{"a cut record", batch.TypeRecords, slicesJoin(record, record[:3]), 1, "of a record"},
+		{"a cut length", batch.TypeRecords, slicesJoin(record, []byte{0x80}), 1, "length"},
+		{"a length without end", batch.TypeRecords, slicesJoin(record, bytes.Repeat([]byte{0xff}, 11)), 1, "length"},
+		{"an absurd length", batch.TypeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f}), 1,
 			"more than a body"},
-		{"a skipped record that is cut", typeRecords, slicesJoin(record, []byte{0xff, 0xff, 0xff, 0x7f}, []byte("x")),
+		{"a skipped record that is cut", batch.TypeRecords,
+			slicesJoin(record, []byte{0xff, 0xff, 0xff, 0x7f}, []byte("x")),
 			1, "within a record"},
 	} {
 		w := inMemory(t, Config{})
@@ -285,26 +257,26 @@ func TestBatch_AMalformedPlaceIsNamedAndWhatCameBeforeIsStored(t *testing.T) {
 			assert.Equal(t, c.stored, b.Stored, c.name)
 			assert.Equal(t, "1", string(w.get("/a").body), c.name)
 		}
-		assert.Zero(t, w.server.env.batches.held.Load(), c.name)
+		assert.Zero(t, w.server.env.Batches.Held.Load(), c.name)
 	}
 }
 
 func TestBatch_IsRefusedBeforeItsBody(t *testing.T) {
 	w := inMemory(t, Config{})
 	for query, headers := range map[string][]string{
-		"?prefix=a":     {"Content-Type: " + typeTar},
-		"?prefix=/a/..": {"Content-Type: " + typeTar},
-		"?tier=4":       {"Content-Type: " + typeTar},
-		"?tier=1":       {"Content-Type: " + typeTar, "X-Storage-Tier: 2"},
-		"?teir=1":       {"Content-Type: " + typeTar},
+		"?prefix=a":     {"Content-Type: " + batch.TypeTar},
+		"?prefix=/a/..": {"Content-Type: " + batch.TypeTar},
+		"?tier=4":       {"Content-Type: " + batch.TypeTar},
+		"?tier=1":       {"Content-Type: " + batch.TypeTar, "X-Storage-Tier: 2"},
+		"?teir=1":       {"Content-Type: " + batch.TypeTar},
 		"?a=1":          {"Content-Type: application/json"},
 		"":              nil,
-		"?":             {"Content-Type: " + typeTar, "If-Match: *"},
-		"?&":            {"Content-Type: " + typeTar, "Idempotency-Key: x y"},
-		"?&&":           {"Content-Type: " + typeTar, "X-Meta-A: x"},
-		"?&&&":          {"Content-Type: " + typeTar, "Content-Encoding: gzip"},
-		"?&&&&&":        {"Content-Type: " + typeTar, "Content-MD5: 1B2M"},
-		"?&&&&":         {"Content-Type: " + typeTar, "X-Tenant-ID: _tiercel"},
+		"?":             {"Content-Type: " + batch.TypeTar, "If-Match: *"},
+		"?&":            {"Content-Type: " + batch.TypeTar, "Idempotency-Key: x y"},
+		"?&&":           {"Content-Type: " + batch.TypeTar, "X-Meta-A: x"},
+		"?&&&":          {"Content-Type: " + batch.TypeTar, "Content-Encoding: gzip"},
+		"?&&&&&":        {"Content-Type: " + batch.TypeTar, "Content-MD5: 1B2M"},
+		"?&&&&":         {"Content-Type: " + batch.TypeTar, "X-Tenant-ID: _tiercel"},
 	} {
 		wantError(t, w.do("POST", batchURL+query, strings.NewReader("x"), headers...), 400, "invalid_argument")
 	}
@@ -316,7 +288,7 @@ func TestBatch_IsRefusedBeforeItsBody(t *testing.T) {
 }
 
 func TestBatch_WhatNobodyCouldBeToldOfIsNotStored(t *testing.T) {
-	items := strings.Repeat(lineOf("/a", "x"), 5000) // more answers than fit into memory
+	items := strings.Repeat(fixtures.Line("/a", "x"), 5000) // more answers than fit into memory
 	for name, c := range map[string]struct {
 		cfg    Config
 		status int
@@ -328,7 +300,7 @@ func TestBatch_WhatNobodyCouldBeToldOfIsNotStored(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := overTCP(t, c.cfg)
-			r := w.do("POST", batchURL, strings.NewReader(items), "Content-Type: "+typeNDJSON)
+			r := w.do("POST", batchURL, strings.NewReader(items), "Content-Type: "+batch.TypeNDJSON)
 			e := wantError(t, r, c.status, c.code)
 			assert.NotEmpty(t, r.header.Get("Retry-After"))
 			var b batchBodyOf
@@ -345,35 +317,35 @@ func TestBatch_WhatNobodyCouldBeToldOfIsNotStored(t *testing.T) {
 // Clients that stall in the midst of large batches may hold all memory that batches share.
 func TestBatch_SmallOnesAreServedWhileLargeOnesHoldTheMemory(t *testing.T) {
 	w := inMemory(t, Config{BatchMemory: 16 << 20})
-	assert.False(t, w.server.env.cfg.Crowded())
-	stalled := share{of: w.server.env.batches, owner: model.DefaultTenant, part: credit.For(1 << 20)}
+	assert.False(t, w.server.env.Config.Crowded())
+	stalled := request.Share{Of: w.server.env.Batches, Owner: model.DefaultTenant, Part: credit.For(1 << 20)}
 	for piece := int64(1 << 20); piece > 0; piece /= 2 {
-		for stalled.take(piece) == nil {
+		for stalled.Take(piece) == nil {
 		}
 	}
 	for _, size := range []int{100, 5 << 10, 45 << 10} { // of the content, which grows by a third
-		assert.Equal(t, 1, w.postBatch("", typeNDJSON, []byte(lineOf("/a", string(pattern(size))))).Stored,
+		assert.Equal(t, 1, w.postBatch("", batch.TypeNDJSON, []byte(fixtures.Line("/a", string(pattern(size))))).Stored,
 			"%d bytes", size)
 	}
 	assert.Equal(t, 200, w.readBatch(`{"paths":["/a"]}`).status)
-	large := w.do("POST", batchURL, strings.NewReader(lineOf("/a", string(pattern(100<<10)))),
-		"Content-Type: "+typeNDJSON)
+	large := w.do("POST", batchURL, strings.NewReader(fixtures.Line("/a", string(pattern(100<<10)))),
+		"Content-Type: "+batch.TypeNDJSON)
 	wantError(t, large, 429, "overloaded")
-	assert.True(t, w.server.env.cfg.Crowded(), "so clients that have stalled for a while are cut off")
-	stalled.close()
+	assert.True(t, w.server.env.Config.Crowded(), "so clients that have stalled for a while are cut off")
+	stalled.Close()
 	w.giveBack()
 }
 
 // giveBack checks that no batch holds anything any more.
 func (w *world) giveBack() {
 	w.t.Helper()
-	assert.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
-	assert.Zero(w.t, w.server.env.batches.held.Load())
-	assert.Zero(w.t, w.server.env.spooled.held.Load())
+	assert.Eventually(w.t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
+	assert.Zero(w.t, w.server.env.Batches.Held.Load())
+	assert.Zero(w.t, w.server.env.Spooled.Held.Load())
 }
 
 func TestBatch_ABodyThatDoesNotArriveIsToldWithWhatDid(t *testing.T) {
-	first := lineOf("/a", string(pattern(20_000))) // the server below waits for the first 8 KiB
+	first := fixtures.Line("/a", string(pattern(20_000))) // the server below waits for the first 8 KiB
 	w := overTCP(t, Config{})
 	c, err := w.dial()
 	require.NoError(t, err)
@@ -388,14 +360,4 @@ func TestBatch_ABodyThatDoesNotArriveIsToldWithWhatDid(t *testing.T) {
 	assert.Contains(t, string(all), `"index":"1"`)
 	assert.NotContains(t, string(all), "nothing was stored")
 	assert.Equal(t, pattern(20_000), w.get("/a").body)
-}
-
-func TestSuggest_AWholeWordOfANameIsTakenForIt(t *testing.T) {
-	known := []string{"path", "data_base64", "tier"}
-	for wrong, want := range map[string]string{
-		"data": `did you mean "data_base64"?`, "base64": `did you mean "data_base64"?`, "pth": `did you mean "path"?`,
-		"content": "known are path, data_base64, tier",
-	} {
-		assert.Contains(t, suggest(wrong, known), want)
-	}
 }

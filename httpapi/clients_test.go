@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/render"
 )
 
 // A code that the client does not know would reach its users as a plain TiercelError, and would not be retried.
@@ -21,10 +23,10 @@ func TestErrors_ThePythonClientKnowsEachCode(t *testing.T) {
 		assert.True(t, bytes.Contains(source, []byte(`"`+code+`"`)), "errors.py lacks %s", code)
 	}
 	// An answer to HEAD has no body, so the client reads the code off its status.
-	for code, a := range statuses {
-		if byDefault := a.status == 400 || a.status == 405 || a.status == 500; !byDefault {
-			assert.True(t, bytes.Contains(source, fmt.Appendf(nil, `%d: "`, a.status)),
-				"errors.py lacks the status %d of %s", a.status, code)
+	for code, a := range render.Statuses {
+		if byDefault := a.Code == 400 || a.Code == 405 || a.Code == 500; !byDefault {
+			assert.True(t, bytes.Contains(source, fmt.Appendf(nil, `%d: "`, a.Code)),
+				"errors.py lacks the status %d of %s", a.Code, code)
 		}
 	}
 }
@@ -39,7 +41,7 @@ func TestAnswers_AlwaysSayHowLongTheirBodyIs(t *testing.T) {
 		w.get("/small"), w.get("/large"), w.get("/large", "Range: bytes=5-50000"), w.get("/none"),
 		w.do("HEAD", fileURL+"/large", nil),
 		w.do("GET", "http://tiercel/api/v1/storage/files", nil),
-		w.do("POST", "http://tiercel/api/v1/storage/batch", strings.NewReader(""), "Content-Type: "+typeRecords),
+		w.do("POST", "http://tiercel/api/v1/storage/batch", strings.NewReader(""), "Content-Type: "+batch.TypeRecords),
 		w.do("POST", "http://tiercel/api/v1/storage/batch/read", strings.NewReader(`{"paths":["/small","/large"]}`)),
 	} {
 		assert.True(t, r.length >= 0 || !r.last, "status %d, headers %v", r.status, r.header)
@@ -53,5 +55,5 @@ func TestReadFiles_APlainFileHasOneHeaderBlock(t *testing.T) {
 	w.stored("/vectors/run7/1.npy", pattern(3200))
 	r := w.do("POST",
 		"http://tiercel/api/v1/storage/batch/read", strings.NewReader(`{"paths":["/vectors/run7/1.npy"]}`))
-	assert.Len(t, r.body, tarBlock+7*tarBlock+2*tarBlock)
+	assert.Len(t, r.body, batch.TarBlock+7*batch.TarBlock+2*batch.TarBlock)
 }

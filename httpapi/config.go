@@ -1,143 +1,19 @@
 package httpapi
 
-import (
-	"crypto/tls"
-	"log/slog"
-	"time"
+import "tiercel/httpapi/backend"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"go.opentelemetry.io/otel/trace"
-
-	"tiercel/httpapi/admission"
-	"tiercel/messages"
+// What a program needs to configure a server. Package backend declares them, because the handlers use them too.
+type (
+	Config  = backend.Config
+	Gateway = backend.Gateway
+	Tokens  = backend.Tokens
+	Links   = backend.Links
+	Node    = backend.Node
+	Action  = backend.Action
 )
 
-// DefaultMaxConnections is the default of Config.MaxConnections.
-const DefaultMaxConnections = 4096
-
-// Config holds the limits of the HTTP edge. A field that is zero or negative
-// has the default written beside it.
-type Config struct {
-	// Logger gets internal errors and cut responses; nil: slog.Default().
-	Logger *slog.Logger
-	// Registry is where the metrics go, and what /metrics shows; default a new one.
-	Registry *prometheus.Registry
-	// MasterTerm returns the term in which this node is the master, or 0; nil: it never is. Only the master has the
-	// metrics of the cluster.
-	MasterTerm func() uint64
-	// ScrapeTimeout is how long a scrape of the master waits for new figures of the cluster before it shows the
-	// previous ones. Default 250 ms.
-	ScrapeTimeout time.Duration
-	// Tracer gets a span for each sampled request of the API and of S3; nil: tracing is off.
-	Tracer trace.Tracer
-	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
-	Tokens Tokens
-	// Hosts are the DNS names under which a node without Tokens answers, beside those that are always safe.
-	Hosts admission.Hosts
-	// TLS configures TLS for all connections; nil means plain TCP.
-	TLS *tls.Config
-	// Audit is called with each management action after its answer, on the goroutine that answered it. It may be nil.
-	Audit func(Action)
-	// Refused is called with each request whose caller is refused: it has no known token, or its role or tenant does
-	// not allow the request. (A management action refused to a known token goes to Audit.) It must not block, because
-	// every client can cause calls. It may be nil.
-	Refused func(Action)
-	// Warnings are those of this node itself, for /cluster/status; nil: none.
-	Warnings func() []*messages.Warning
-	// Links serves the links with other clusters; nil: their routes answer not_found.
-	Links Links
-	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.
-	Node Node
-
-	// MaxHeaderBytes bounds the request line and all headers; it is also the
-	// read buffer of each connection. Default 24 KiB: metadata and a path at
-	// their limits fit.
-	MaxHeaderBytes int
-	// MaxConnections bounds the open connections of each listener. At the limit a new connection evicts one that has no
-	// authenticated request in flight. If there is none it is refused; a quarter as many, from 8 to 256, may be open
-	// while they are being refused. Default 4,096.
-	MaxConnections int
-	// MaxConnectionsPerIP bounds the connections of one address (IPv6: one /64) that have never authenticated, also by
-	// eviction. Default 1,024.
-	MaxConnectionsPerIP int
-	// MaxRequests is the number of request slots that the tenants share (admission.Gate). Default 2,048, or three
-	// quarters of MaxConnections if that is less, so that a connection can always be evicted.
-	MaxRequests int
-	// RecheckInterval is how often the credentials of requests in flight are checked again. Default 1 s.
-	RecheckInterval time.Duration
-	// MaxRequestsPerConnection closes a connection that has served this many requests. Default 1,000,000.
-	MaxRequestsPerConnection int
-
-	// HeaderTimeout bounds the wait for a request's header and the first 8 KiB
-	// of its body, from its first byte (on a new connection: from accept). Default 30 s.
-	HeaderTimeout time.Duration
-	// IdleTimeout bounds the wait for the next request. Default 2 min.
-	IdleTimeout time.Duration
-	// StallTimeout is how long a client may pause within a body or a response. Uploads from a pipe often pause. Default
-	// 10 min.
-	StallTimeout time.Duration
-	// CrowdedStallTimeout is the same while requests or memory are short.
-	// Default 30 s.
-	CrowdedStallTimeout time.Duration
-	// MinBytesPerSecond is the lowest average rate allowed while requests or memory are short. It applies
-	// once the server has waited RateGrace for a transfer. Defaults 1,024 and 30 s.
-	MinBytesPerSecond int64
-	RateGrace         time.Duration
-	// Crowded reports whether requests wait for memory that others hold; nil: never.
-	Crowded func() bool
-	// RequestTimeout is how long the gateway may take: in all for small
-	// requests, beyond the time its body may take for a PUT, and per piece of a
-	// streamed response. Default 60 s.
-	RequestTimeout time.Duration
-	// LingerTimeout is how long the server waits for more data from a refused client before it closes the connection.
-	// Some clients read the refusal only after sending their whole body. Default 10 s.
-	LingerTimeout time.Duration
-	// BatchMemory bounds the bytes that all batches together hold while they are decoded and until their answers are
-	// read. File content does not count. Default 256 MiB.
-	BatchMemory int64
-	// SpoolDir is where long answers to batches are kept until their clients read them;
-	// default os.TempDir(). SpoolBytes bounds them all, compressed. Default 4 GiB.
-	SpoolDir   string
-	SpoolBytes int64
-}
-
-// withDefaults returns c with every unset field set.
-func (c Config) withDefaults() Config {
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-	if c.Registry == nil {
-		c.Registry = prometheus.NewRegistry()
-	}
-	if c.MasterTerm == nil {
-		c.MasterTerm = func() uint64 { return 0 }
-	}
-	orInt(&c.ScrapeTimeout, 250*time.Millisecond)
-	orInt(&c.MaxHeaderBytes, 24<<10)
-	orInt(&c.MaxConnections, DefaultMaxConnections)
-	orInt(&c.MaxConnectionsPerIP, 1024)
-	orInt(&c.MaxRequests, min(2048, max(1, c.MaxConnections*3/4)))
-	orInt(&c.RecheckInterval, time.Second)
-	orInt(&c.MaxRequestsPerConnection, 1_000_000)
-	orInt(&c.MinBytesPerSecond, 1024)
-	orInt(&c.HeaderTimeout, 30*time.Second)
-	orInt(&c.IdleTimeout, 2*time.Minute)
-	orInt(&c.StallTimeout, 10*time.Minute)
-	orInt(&c.CrowdedStallTimeout, 30*time.Second)
-	c.CrowdedStallTimeout = min(c.CrowdedStallTimeout, c.StallTimeout)
-	orInt(&c.RateGrace, 30*time.Second)
-	orInt(&c.RequestTimeout, time.Minute)
-	orInt(&c.LingerTimeout, 10*time.Second)
-	orInt(&c.BatchMemory, 256<<20)
-	orInt(&c.SpoolBytes, 4<<30)
-	if c.Crowded == nil {
-		c.Crowded = func() bool { return false }
-	}
-	return c
-}
-
-func orInt[T ~int | ~int64](field *T, standard T) {
-	if *field <= 0 {
-		*field = standard
-	}
-}
+// Constants of package backend.
+const (
+	DefaultMaxConnections = backend.DefaultMaxConnections
+	Done                  = backend.Done
+)

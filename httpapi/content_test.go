@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -46,7 +47,7 @@ func TestDigests_AreVerifiedOrRefused(t *testing.T) {
 		for _, size := range []string{"declared", "chunked"} {
 			t.Run(header+" "+size, func(t *testing.T) {
 				w := overTCP(t, Config{})
-				request := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\n" + header + "\r\n"
+				request := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\n" + header + "\r\n"
 				if size == "declared" {
 					request += "Content-Length: 5\r\n\r\nhello"
 				} else {

@@ -8,6 +8,9 @@ import (
 	"sync"
 
 	"github.com/valyala/fasthttp"
+
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/request"
 )
 
 // The parts of the dashboard. "make dashboard" makes those in dist of the sources beside it.
@@ -46,20 +49,20 @@ func sourceHash(text string) string {
 	return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 }
 
-// dashboard answers GET /.
-func (c *call) dashboard() error {
-	p, h := dashboardPage(), &c.ctx.Response.Header
+// serveDashboard answers GET /.
+func serveDashboard(c *request.Call) error {
+	p, h := dashboardPage(), &c.HTTP.Response.Header
 	h.SetContentType("text/html; charset=utf-8")
-	h.SetCanonical(headerNoSniff, valueNoSniff)
-	h.SetBytesK(headerPolicy, p.policy)
+	h.SetCanonical(files.HeaderNoSniff, files.ValueNoSniff)
+	h.SetBytesK(files.HeaderPolicy, p.policy)
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache")
 	h.Set("Vary", "Accept-Encoding")
 	body := p.plain
-	if c.ctx.Request.Header.HasAcceptEncoding("gzip") {
+	if c.HTTP.Request.Header.HasAcceptEncoding("gzip") {
 		h.SetContentEncoding("gzip")
 		body = p.gzipped
 	}
-	c.ctx.Response.SetBodyRaw(body)
+	c.HTTP.Response.SetBodyRaw(body)
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/request"
 )
 
 func TestDashboard_IsAtMost150KBCompressed(t *testing.T) {
@@ -42,7 +43,7 @@ func TestOrigin_OtherSitesCannotChangeANodeWithoutTokens(t *testing.T) {
 		{"127.0.0.1:8880", "null", true},
 		{"rebound.example:8880", "http://rebound.example:8880", true},
 	} {
-		r := w.do("PUT", "http://"+c.host+filesPrefix+"a", strings.NewReader("x"), "Origin: "+c.origin)
+		r := w.do("PUT", "http://"+c.host+request.FilesPrefix+"a", strings.NewReader("x"), "Origin: "+c.origin)
 		assert.Equal(t, c.refused, r.status == 403, "%s: %d", c.origin, r.status)
 	}
 	r := guarded(t, Config{}).put("/a", nil, "Origin: https://proxy.example", "Authorization: Bearer acme-rw")
@@ -72,7 +73,8 @@ func TestDownload_TakesTheTokenFromAFormAndSendsAnAttachment(t *testing.T) {
 	w.put("/dir/ä.html", content, "Authorization: Bearer acme-rw",
 		"Content-Type: text/html", "Content-Disposition: inline", "Content-Encoding: gzip")
 	download := func(query, form string) reply {
-		return w.do("POST", "http://tiercel"+basePath+"/download?path=/dir/%C3%A4.html"+query, strings.NewReader(form))
+		return w.do("POST", "http://tiercel"+request.BasePath+"/download?path=/dir/%C3%A4.html"+query,
+			strings.NewReader(form))
 	}
 	for _, form := range []string{"token=acme-ro", "token=all-admin&tenant=acme"} {
 		r := download("", form)
@@ -85,6 +87,6 @@ func TestDownload_TakesTheTokenFromAFormAndSendsAnAttachment(t *testing.T) {
 	wantError(t, download("&token=acme-ro", ""), 401, "unauthenticated")
 	wantError(t, download("", "token=umbrella&tenant=acme"), 404, "not_found")
 	wantError(t, download("&receipt", "token=acme-ro"), 400, "invalid_argument")
-	wantError(t, download("", "token="+strings.Repeat("a", maxFormBytes)), 400, "invalid_argument")
+	wantError(t, download("", "token="+strings.Repeat("a", request.MaxFormBytes)), 400, "invalid_argument")
 	assert.NotContains(t, string(download("", "acme-ro").body), "acme-ro")
 }

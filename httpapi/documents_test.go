@@ -13,6 +13,10 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -46,7 +50,7 @@ func TestOpenAPI_NamesExactlyTheRoutesThatAreServed(t *testing.T) {
 		}
 	}
 	for _, rt := range New(Config{}, newFake()).routes {
-		served = append(served, rt.method+" "+plainPattern(rt.pattern))
+		served = append(served, rt.Method+" "+request.PlainPattern(rt.Pattern))
 	}
 	sort.Strings(documented)
 	sort.Strings(served)
@@ -63,7 +67,7 @@ func TestOpenAPI_NamesEveryErrorCodeWithItsStatus(t *testing.T) {
 	var want []string
 	for _, code := range model.Codes {
 		want = append(want, string(code))
-		assert.Regexp(t, fmt.Sprintf(`\b%s %d\b`, code, statuses[code].status), codes.Description)
+		assert.Regexp(t, fmt.Sprintf(`\b%s %d\b`, code, render.Statuses[code].Code), codes.Description)
 	}
 	assert.ElementsMatch(t, want, codes.Enum)
 }
@@ -93,7 +97,8 @@ func TestOpenAPI_ReferencesAndFieldsResolve(t *testing.T) {
 	assertDescribed(t, doc, "Receipt", receipt)
 	assertDescribed(t, doc, "Listing", w.do("GET", fileURL, nil).body)
 	assertDescribed(t, doc, "Error", w.get("/gone").body)
-	stored := w.do("POST", batchURL, strings.NewReader(lineOf("/b", "x")+"{}"), "Content-Type: "+typeNDJSON).body
+	stored := w.do("POST", batchURL, strings.NewReader(fixtures.Line("/b", "x")+"{}"),
+		"Content-Type: "+batch.TypeNDJSON).body
 	assertDescribed(t, doc, "BatchAnswer", stored)
 	var items struct{ Items []json.RawMessage }
 	require.NoError(t, json.Unmarshal(stored, &items))
@@ -101,8 +106,9 @@ func TestOpenAPI_ReferencesAndFieldsResolve(t *testing.T) {
 		assertDescribed(t, doc, "BatchItem", item)
 	}
 	assertDescribed(t, doc, "BatchEnded",
-		w.do("POST", batchURL, strings.NewReader("\x00\x01"), "Content-Type: "+typeRecords).body)
-	assertDescribed(t, doc, "BatchEnded", w.do("POST", batchURL, strings.NewReader("x"), "Content-Type: "+typeTar).body)
+		w.do("POST", batchURL, strings.NewReader("\x00\x01"), "Content-Type: "+batch.TypeRecords).body)
+	assertDescribed(t, doc, "BatchEnded",
+		w.do("POST", batchURL, strings.NewReader("x"), "Content-Type: "+batch.TypeTar).body)
 	assertDescribed(t, doc, "ClusterStatus", w.do("GET", "http://tiercel/api/v1/storage/cluster/status", nil).body)
 }
 
@@ -150,7 +156,8 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	 "by_disk_type":{"nvme":{"total_bytes":10,"used_bytes":4,"free_bytes":6,"forecast_full_at":null}}},
 	 "files":{"count":3,"logical_bytes":100,"raw_bytes":300},
 	 "replication":{"debt_bytes":{"1":64,"2":0,"3":0},"oldest_debt_seconds":7.5,"pending_operations":2},
-	 "storm_brake":{"engaged":false,"reason":null,"would_move_bytes":0},"license":null,"warnings":[{"code":"other","severity":"warning","text":"one copy only","command":""}],
+	 "storm_brake":{"engaged":false,"reason":null,"would_move_bytes":0},"license":null,
+"warnings":[{"code":"other","severity":"warning","text":"one copy only","command":""}],
 	 "unknown":["license"]}`, status())
 
 	w.gw.notReady = "the master is away"
@@ -162,8 +169,10 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
 		return nil, model.Errorf(model.CodeNoMaster, "status", "an election is under way")
 	}
-	assert.JSONEq(t, `{"state":"no_master","master":null,"workers":null,"capacity":null,"files":null,"replication":null,"storm_brake":null,"license":null,
-	 "warnings":[{"code":"no_master","severity":"critical","text":"an election is under way","command":"tiercel workers"}],
+	assert.JSONEq(
+		t, `{"state":"no_master","master":null,"workers":null,"capacity":null,"files":null,"replication":null,"storm_brake":null,"license":null,
+	 "warnings":[{"code":"no_master","severity":"critical","text":"an election is under way",
+"command":"tiercel workers"}],
 	 "unknown":["master","workers","capacity","files","replication","storm_brake","license"]}`, status())
 
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
@@ -216,7 +225,7 @@ func TestMetrics_CountRequestsByRouteAndNeverByPath(t *testing.T) {
 	assert.NotContains(t, text, "nowhere")
 	assert.NotRegexp(t, `5xx|DELETE`, text, "series appear on first use")
 	assert.NotContains(t, text, "tiercel_cluster_", "this node is not the master")
-	assert.Greater(t, valueOf(w.server.env.met.bytesIn), 100_000.0)
+	assert.Greater(t, fixtures.ValueOf(w.server.env.Meters.BytesIn), 100_000.0)
 	assert.NotEmpty(t, r.header.Get("X-Request-Id"))
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"tiercel/cluster/history"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/parse"
 	"tiercel/messages"
 )
 
@@ -85,7 +87,7 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.puts = append(g.puts, req)
-	sum := crc32.Checksum(content, castagnoli)
+	sum := crc32.Checksum(content, parse.Castagnoli)
 	if req.Checksum != nil && *req.Checksum != sum {
 		return nil, model.Errorf(model.CodeInvalidArgument, "put", "the checksum differs")
 	}
@@ -118,16 +120,9 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 	}
 	g.files[req.Tenant+"\x00"+req.Path] = f
 	return &messages.PutReply{Result: &messages.CommandResult{Version: g.version, Created: old == nil}, Row: f.row,
-		Volumes: []*messages.VolumeRow{openVolume(volume, uint32(tier), "n-1")}, EpochGeneration: 1, EpochTerm: 4,
+		Volumes: []*messages.VolumeRow{fixtures.OpenVolume(volume, uint32(tier), "n-1")}, EpochGeneration: 1,
+		EpochTerm:         4,
 		ReplicationFactor: 2, CopiesWanted: g.wanted}, nil
-}
-
-func openVolume(id uint64, tier uint32, members ...string) *messages.VolumeRow {
-	v := &messages.VolumeRow{Id: id, Tier: tier, State: messages.VolumeState_OPEN}
-	for _, m := range members {
-		v.Members = append(v.Members, &messages.VolumeMember{Node: m})
-	}
-	return v
 }
 
 func judge(old *fakeFile, c *messages.Conditions) error {
@@ -175,7 +170,7 @@ func (g *fakeGateway) Stat(_ context.Context, tenant, path string, withVolumes b
 		Unchecked: g.unchecked,
 	}
 	if withVolumes {
-		reply.Volumes = []*messages.VolumeRow{openVolume(100+f.row.Version, f.row.Tier, "n-1")}
+		reply.Volumes = []*messages.VolumeRow{fixtures.OpenVolume(100+f.row.Version, f.row.Tier, "n-1")}
 	}
 	return reply, nil
 }

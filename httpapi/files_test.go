@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/messages"
+	"tiercel/httpapi/files"
 )
 
 func TestFiles_ComeBackAsTheyWereSentInEverySize(t *testing.T) {
 	w := inMemory(t, Config{})
 	for _, size := range []int{
-		0, 1, 4 << 10, 8<<10 + 1, smallFileBytes, smallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20,
+		0, 1, 4 << 10, 8<<10 + 1, files.SmallFileBytes, files.SmallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20,
 	} {
 		for _, chunked := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d bytes, chunked %v", size, chunked), func(t *testing.T) {
@@ -85,7 +85,8 @@ func TestReceipt_SaysWhereTheVersionIs(t *testing.T) {
 	w := inMemory(t, Config{})
 	const want = `{"path":"/a \"b\"","version":1,"epoch":"1.4","size_bytes":5,"etag":"\"1-9a71bb4c\"","checksum_crc32c":"mnG7TA==",
 	 "tier":{"asked":2,"achieved":2,"copies_wanted":2,"copies_durable":1},
-	 "replicas":[{"worker_id":"n-1","durable":true,"in_sync":true}],"volume_ids":[101],"modified_at":"2026-03-04T05:06:07.089Z"}`
+	 "replicas":[{"worker_id":"n-1","durable":true,
+"in_sync":true}],"volume_ids":[101],"modified_at":"2026-03-04T05:06:07.089Z"}`
 	created := w.put("/a%20%22b%22", []byte("hello"), "X-Storage-Tier: 2")
 	assert.Equal(t, 201, created.status)
 	assert.JSONEq(t, want, string(created.body))
@@ -97,43 +98,6 @@ func TestReceipt_SaysWhereTheVersionIs(t *testing.T) {
 	assert.Equal(t, "hello", string(w.get("/a%20%22b%22?receipt=false").body))
 	wantError(t, w.get("/a%20%22b%22?receipt=maybe"), 400, "invalid_argument")
 	assert.Equal(t, 200, w.put("/a%20%22b%22", []byte("again")).status)
-}
-
-func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
-	sealed := func(tier uint32, verified ...bool) *messages.VolumeRow {
-		v := openVolume(1, tier, []string{"a", "b", "c"}[:len(verified)]...)
-		v.State = messages.VolumeState_SEALED
-		for i, ok := range verified {
-			v.Members[i].Verified = ok
-		}
-		return v
-	}
-	for _, c := range []struct {
-		name    string
-		volumes []*messages.VolumeRow
-		durable uint32
-		copies  []replica
-	}{
-		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{openVolume(1, 1, "a", "b")}, 2,
-			[]replica{{"a", 1, true, true}, {"b", 1, true, true}}},
-		{"tier 2 open: only the primary is known", []*messages.VolumeRow{openVolume(1, 2, "a", "b")}, 1,
-			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
-		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{openVolume(1, 3, "a")}, 0,
-			[]replica{{"a", 1, false, true}}},
-		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1,
-			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
-		{"two volumes on different workers",
-			[]*messages.VolumeRow{openVolume(1, 1, "a", "b"), openVolume(2, 1, "a")}, 1,
-			[]replica{{"a", 2, true, true}, {"b", 1, false, false}}},
-		{"no volume: an empty file", nil, 0, nil},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			copies, durable := replicas(c.volumes)
-			assert.Equal(t, c.copies, copies)
-			assert.Equal(t, c.durable, durable)
-		})
-	}
-	assert.Equal(t, []uint32{4, 3, 1}, []uint32{copiesWanted(1, 3), copiesWanted(2, 3), copiesWanted(3, 3)})
 }
 
 func TestDelete_RemovesOnceAndUnderItsCondition(t *testing.T) {

@@ -6,34 +6,21 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/connection"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
-
-// recorded is a connection whose client has sent all it will and ended its side.
-type recorded struct {
-	in  *bytes.Reader
-	out bytes.Buffer
-}
-
-func (c *recorded) Read(p []byte) (int, error)       { return c.in.Read(p) }
-func (c *recorded) Write(p []byte) (int, error)      { return c.out.Write(p) }
-func (c *recorded) Close() error                     { return nil }
-func (c *recorded) LocalAddr() net.Addr              { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
-func (c *recorded) RemoteAddr() net.Addr             { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 2} }
-func (c *recorded) SetDeadline(time.Time) error      { return nil }
-func (c *recorded) SetReadDeadline(time.Time) error  { return nil }
-func (c *recorded) SetWriteDeadline(time.Time) error { return nil }
 
 // speak has a server answer raw as the bytes of one connection.
 func speak(t *testing.T, raw []byte) (gw *fakeGateway, answer []byte, broken []string) {
@@ -63,61 +50,69 @@ func speakWith(t *testing.T, cfg Config, gw Gateway, raw []byte) (answer []byte,
 	log := &bytes.Buffer{}
 	cfg.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelError}))
 	s := New(cfg, gw)
-	c := &recorded{in: bytes.NewReader(raw)}
-	own := newListener(nil, &s.env.cfg, s.env.met, s.refusedConnection).admit(c)
+	c := &fixtures.Recorded{In: bytes.NewReader(raw)}
+	own := connection.NewListener(nil, &s.env.Config, s.env.Meters, s.refusedConnection).Admit(c)
 	_ = s.http.ServeConn(own) // an error is a connection that was ended
 	for _, line := range strings.Split(log.String(), "\n") {
 		if strings.Contains(line, "panic") {
 			broken = append(broken, line)
 		}
 	}
-	require.Zero(t, s.env.inFlight.Load(), "a request is not closed in the accounts")
-	return c.out.Bytes(), broken
+	require.Zero(t, s.env.InFlight.Load(), "a request is not closed in the accounts")
+	return c.Out.Bytes(), broken
 }
 
 // FuzzConnection sends any bytes as one connection: whatever they are, nothing breaks,
 // every answer is HTTP with a status of ours, an error has its form, and what is stored
 // was sent.
 func FuzzConnection(f *testing.F) {
-	put := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\n"
+	put := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\n"
 	for _, seed := range []string{
 		"GET /healthz HTTP/1.1\r\nHost: h\r\n\r\nGET /nothing HTTP/1.1\r\nHost: h\r\n\r\n",
-		put + "Content-Length: 5\r\n\r\nhelloGET " + filesPrefix +
+		put + "Content-Length: 5\r\n\r\nhelloGET " + request.FilesPrefix +
 			"a HTTP/1.1\r\nHost: h\r\nRange: bytes=1-2,4-\r\n\r\n",
 		put + "Transfer-Encoding: chunked\r\n\r\n3;x=\"y\"\r\nabc\r\n0\r\nX-T: 1\r\n\r\n",
 		put + "Expect: 100-continue\r\nContent-Length: 1\r\nX-Meta-A: b\r\n\r\na",
 		put + "Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
-		"POST " + basePath + "/move HTTP/1.1\r\nHost: h\r\nContent-Length: 23\r\n\r\n{\"from\":\"/a\",\"to\":\"/b\"}",
-		"PUT " + basePath + "/cluster/config HTTP/1.1\r\nHost: h\r\nIf-Match: *\r\nContent-Length: 2\r\n\r\n{}",
-		"PUT " + basePath + "/tiers/3/config HTTP/1.1\r\nHost: h\r\nContent-Length: 12\r\n\r\n{\"copies\":2}",
-		"GET " + basePath + "/files?prefix=/a&limit=2&delimiter=/ HTTP/1.1\r\nHost: h\r\n\r\n",
-		"GET http://h" + basePath + "/cluster/placement/explain?path=/a&tier=9 HTTP/1.0\r\n\r\n",
-		"POST " + basePath +
+		"POST " + request.BasePath +
+			"/move HTTP/1.1\r\nHost: h\r\nContent-Length: 23\r\n\r\n{\"from\":\"/a\",\"to\":\"/b\"}",
+		"PUT " + request.BasePath + "/cluster/config HTTP/1.1\r\nHost: h\r\nIf-Match: *\r\nContent-Length: 2\r\n\r\n{}",
+		"PUT " + request.BasePath + "/tiers/3/config HTTP/1.1\r\nHost: h\r\nContent-Length: 12\r\n\r\n{\"copies\":2}",
+		"GET " + request.BasePath + "/files?prefix=/a&limit=2&delimiter=/ HTTP/1.1\r\nHost: h\r\n\r\n",
+		"GET http://h" + request.BasePath + "/cluster/placement/explain?path=/a&tier=9 HTTP/1.0\r\n\r\n",
+		"POST " + request.BasePath +
 			"/quotas HTTP/1.1\r\nHost: h\r\nContent-Length: 32\r\n\r\n{\"tenant\":\"acme\",\"limit_bytes\":1}",
-		"PUT " + basePath + "/license HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nabc",
-		"POST " + basePath + "/copy HTTP/1.1\r\nHost: h\r\nContent-Length: 23\r\n\r\n{\"from\":\"/a\",\"to\":\"/b\"}",
-		"POST " + basePath + "/retier HTTP/1.1\r\nHost: h\r\nContent-Length: 22\r\n\r\n{\"path\":\"/a\",\"tier\":2}",
-		"POST " + basePath +
+		"PUT " + request.BasePath + "/license HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nabc",
+		"POST " + request.BasePath +
+			"/copy HTTP/1.1\r\nHost: h\r\nContent-Length: 23\r\n\r\n{\"from\":\"/a\",\"to\":\"/b\"}",
+		"POST " + request.BasePath +
+			"/retier HTTP/1.1\r\nHost: h\r\nContent-Length: 22\r\n\r\n{\"path\":\"/a\",\"tier\":2}",
+		"POST " + request.BasePath +
 			"/cluster/scrub HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer x\r\nContent-Length: 2\r\n\r\n{}",
-		"POST " + basePath +
+		"POST " + request.BasePath +
 			"/cluster/master/promote HTTP/1.1\r\nHost: h\r\nContent-Length: 19\r\n\r\n{\"worker_id\":\"n-1\"}",
-		"GET " + basePath + "/quotas?tenant=acme&limit=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\n\r\n",
-		"POST " + basePath +
+		"GET " + request.BasePath +
+			"/quotas?tenant=acme&limit=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\n\r\n",
+		"POST " + request.BasePath +
 			"/quotas/verify HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 0\r\n\r\n",
-		"PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nauthorization: bearer acme-rw\r\nX-Tenant-ID: acme\r\n" +
-			"Content-Length: 1\r\n\r\naGET " + filesPrefix +
+		"PUT " + request.FilesPrefix +
+			"a HTTP/1.1\r\nHost: h\r\nauthorization: bearer acme-rw\r\nX-Tenant-ID: acme\r\n" +
+			"Content-Length: 1\r\n\r\naGET " + request.FilesPrefix +
 			"a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer umbrella\r\n\r\n",
-		"PUT " + basePath +
+		"PUT " + request.BasePath +
 			"/license HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\nContent-Length: 9\r\n\r\nTIERCEL a",
-		"POST " + basePath + "/batch?prefix=/p&tier=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n" +
+		"POST " + request.BasePath +
+			"/batch?prefix=/p&tier=2 HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n" +
 			"Content-Type: application/x-ndjson\r\nContent-Length: 34\r\n\r\n" +
 			"{\"path\":\"/a\",\"data_base64\":\"eA==\"}",
-		"POST " + basePath + "/batch/read HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\nContent-Length: " +
+		"POST " + request.BasePath +
+			"/batch/read HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-ro\r\nContent-Length: " +
 			"16\r\n\r\n{\"paths\":[\"/a\"]}",
-		"POST " + basePath + "/cluster/rebalance HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-rw\r\n" +
+		"POST " + request.BasePath + "/cluster/rebalance HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-rw\r\n" +
 			"Content-Length: 16\r\n\r\n{\"dry_run\":true}",
-		"GET " + basePath + "/cluster/backup HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\n\r\n",
-		"DELETE " + filesPrefix + "%61 HTTP/1.1\r\nHost: h\r\nIf-Match: \"x\", W/\"y\"\r\n\r\n", "\x16\x03\x01\x00",
+		"GET " + request.BasePath + "/cluster/backup HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer all-admin\r\n\r\n",
+		"DELETE " + request.FilesPrefix + "%61 HTTP/1.1\r\nHost: h\r\nIf-Match: \"x\", W/\"y\"\r\n\r\n",
+		"\x16\x03\x01\x00",
 		"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
 	} {
 		f.Add([]byte(seed))
@@ -135,7 +130,7 @@ func FuzzConnection(f *testing.F) {
 		readAnswers(t, answer)
 
 		// Nobody who sends it knows a token: nothing is stored or told.
-		gw, answer, broken = speakTo(t, Config{Tokens: bearers{},
+		gw, answer, broken = speakTo(t, Config{Tokens: fixtures.Bearers{},
 			Audit: func(a Action) { t.Errorf("done by nobody: %+v", a) }, Refused: func(a Action) {
 				require.Equal(t, Action{
 					At: a.At, RequestID: a.RequestID, Remote: "127.0.0.1:2", Method: a.Method, Route: a.Route,
@@ -149,8 +144,8 @@ func FuzzConnection(f *testing.F) {
 
 		// Who sends one gets what it allows: everything is of a tenant that it reaches, and
 		// only who manages the cluster is in the audit log.
-		gw, answer, broken = speakTo(t, Config{Tokens: testBearers, Audit: func(a Action) {
-			require.NotNil(t, testBearers[a.Name], "done by %q", a.Name)
+		gw, answer, broken = speakTo(t, Config{Tokens: fixtures.Tokens, Audit: func(a Action) {
+			require.NotNil(t, fixtures.Tokens[a.Name], "done by %q", a.Name)
 			require.True(t, a.Outcome != Done || a.Name == "all-admin", "%+v", a)
 		}}, raw)
 		require.Empty(t, broken)
@@ -163,7 +158,7 @@ func FuzzConnection(f *testing.F) {
 
 // namedIn reports whether a connection has a token in it that may write for a tenant.
 func namedIn(raw []byte, tenant string) bool {
-	for secret, who := range testBearers {
+	for secret, who := range fixtures.Tokens {
 		if who.Role.Includes(model.RoleReadWrite) && bytes.Contains(raw, []byte(secret)) {
 			if _, err := who.TenantFor(tenant); err == nil {
 				return true
@@ -213,8 +208,8 @@ func readAnswers(t *testing.T, answer []byte) {
 }
 
 func knownStatus(status int) bool {
-	for _, a := range statuses {
-		if a.status == status {
+	for _, a := range render.Statuses {
+		if a.Code == status {
 			return true
 		}
 	}
@@ -232,10 +227,37 @@ func TestSpeak_TheConnectionOfTheFuzzTargetIsARealOne(t *testing.T) {
 		[]byte(
 			fmt.Sprintf(
 				"PUT %sa HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n%sGET %sa HTTP/1.1\r\nHost: h\r\n\r\n",
-				filesPrefix, len(body), body, filesPrefix)))
+				request.FilesPrefix, len(body), body, request.FilesPrefix)))
 	require.Empty(t, broken)
 	require.Len(t, gw.puts, 1)
 	require.Contains(t, string(answer), "HTTP/1.1 201 Created\r\n")
 	require.True(t, bytes.HasSuffix(answer, []byte("\r\n\r\nhello")))
 	require.False(t, scattered([]byte("ba"), []byte("ab")))
+}
+
+// FuzzStatusRows shows any row that decodes as what the master would answer: what is
+// stored by another version must not break an answer.
+func FuzzStatusRows(f *testing.F) {
+	f.Add("n-1", "nvme", uint64(1<<63), uint32(9), true)
+	f.Add("", "\xff", uint64(0), uint32(0), false)
+	f.Fuzz(func(t *testing.T, node, disk string, size uint64, n uint32, open bool) {
+		w := inMemory(t, Config{})
+		w.gw.status = func() (*messages.ClusterStatusReply, error) {
+			v := &messages.VolumeRow{
+				Id: size, Tier: n, CommittedEnd: size, SealedEnd: size, State: messages.VolumeState(n),
+				Members: []*messages.VolumeMember{{Node: node, Verified: open}},
+			}
+			return &messages.ClusterStatusReply{
+				Cluster: &messages.ClusterRow{
+					Generation: size, Term: size, Master: node, MasterSinceUnixMs: int64(size),
+				}, WorkerNodes: []string{node},
+				Workers: []*messages.WorkerRow{{DiskType: disk, State: messages.WorkerState(n)}},
+				Volumes: []*messages.VolumeRow{v, {}},
+				Capacity: []*messages.CapacityReport{{TotalBytes: size, UsedBytes: size, FreeBytes: size,
+					DiskType: disk}}, Totals: []*messages.TenantRow{{UsedBytes: int64(size), Files: int64(size)}},
+			}, nil
+		}
+		r := w.do("GET", "http://tiercel"+request.BasePath+"/cluster/status", nil)
+		require.Equal(t, 200, r.status, "%s", r.body)
+	})
 }

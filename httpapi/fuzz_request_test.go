@@ -14,6 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admin"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
@@ -117,7 +119,7 @@ func (g *wary) Ask(ctx context.Context, request messages.Headed) (messages.Answe
 		if !g.who.Cluster() || m.Tenant != "" {
 			g.check("quotas", model.CheckTenant(m.Tenant))
 		}
-		if !g.who.Cluster() && m.Tenant != g.who.Tenant || m.Limit < 1 || m.Limit > maxQuotasLimit {
+		if !g.who.Cluster() && m.Tenant != g.who.Tenant || m.Limit < 1 || m.Limit > admin.MaxQuotasLimit {
 			g.check("quotas", fmt.Errorf("%q, %d", m.Tenant, m.Limit))
 		}
 	case *messages.ChangeQuota:
@@ -166,24 +168,24 @@ func FuzzRequest(f *testing.F) {
 			return // FuzzConnection's
 		}
 		rt, secret := routes[int(route)%len(routes)], secrets[int(caller)%len(secrets)]
-		target := strings.NewReplacer("{path:*}", tail, "{id}", tail).Replace(rt.pattern)
+		target := strings.NewReplacer("{path:*}", tail, "{id}", tail).Replace(rt.Pattern)
 		if query != "" {
 			target += "?" + query
 		}
 		var raw bytes.Buffer
 		fmt.Fprintf(&raw, "%s %s HTTP/1.1\r\nHost: h\r\nConnection: close\r\n%s: %s\r\nContent-Length: %d\r\n",
-			rt.method, target, fuzzHeaders[int(header)%len(fuzzHeaders)], value, len(body))
+			rt.Method, target, fuzzHeaders[int(header)%len(fuzzHeaders)], value, len(body))
 		if secret != "" {
 			fmt.Fprintf(&raw, "Authorization: Bearer %s\r\n", secret)
 		}
 		raw.WriteString("\r\n")
 		raw.Write(body)
 
-		gw := &wary{fakeGateway: willing(), who: testBearers[secret]}
-		answer, broken := speakWith(t, Config{Tokens: testBearers}, gw, raw.Bytes())
+		gw := &wary{fakeGateway: willing(), who: fixtures.Tokens[secret]}
+		answer, broken := speakWith(t, Config{Tokens: fixtures.Tokens}, gw, raw.Bytes())
 		require.Empty(t, broken)
 		require.Empty(t, gw.wrong)
-		statuses := finalAnswers(t, rt.method, answer)
+		statuses := finalAnswers(t, rt.Method, answer)
 		require.Len(t, statuses, 1, "%.300q", answer)
 		require.True(t, knownStatus(statuses[0]) && statuses[0] != http.StatusInternalServerError, "%.300q", answer)
 		if gw.who == nil {

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp/fasthttputil"
@@ -118,19 +116,6 @@ func (w *world) stored(path string, content []byte) {
 	require.NoError(w.t, err)
 }
 
-// patiently tries up to three times what the server must not cut off. Both ends are in one
-// process: when that stands still for longer than a deadline, the deadline has passed before
-// anybody can look at the bytes. A server that cuts off without cause does so each time.
-func patiently(t *testing.T, served func() error) {
-	t.Helper()
-	err := served()
-	for try := 1; err != nil && try < 3; try++ {
-		t.Logf("cut off, once more: %v", err)
-		err = served()
-	}
-	assert.NoError(t, err)
-}
-
 func (w *world) get(path string, headers ...string) reply {
 	w.t.Helper()
 	return w.do("GET", fileURL+path, nil, headers...)
@@ -217,13 +202,4 @@ func pattern(n int) []byte {
 		copy(b[at:], strconv.Itoa(at))
 	}
 	return b
-}
-
-// valueOf reads a counter.
-func valueOf(c prometheus.Counter) float64 {
-	var m dto.Metric
-	if err := c.Write(&m); err != nil {
-		panic(err)
-	}
-	return m.GetCounter().GetValue()
 }

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
 )
 
 func TestHeaders_WhatTwoReadersCouldUnderstandDifferentlyIsRefusedAndTheConnectionClosed(t *testing.T) {
 	w := overTCP(t, Config{HeaderTimeout: 5 * time.Second})
-	line := "PUT " + filesPrefix + "a HTTP/1.1\r\n"
+	line := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\n"
 	for _, c := range []struct{ name, request string }{
 		{"two lengths that differ", line + "Host: h\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nab"},
 		{"two lengths that agree", line + "Host: h\r\nContent-Length: 1\r\nContent-Length: 1\r\n\r\na"},
@@ -49,10 +51,10 @@ func TestHeaders_WhatTwoReadersCouldUnderstandDifferentlyIsRefusedAndTheConnecti
 		{"another expectation", line + "Host: h\r\nExpect: gold\r\nContent-Length: 1\r\n\r\na"},
 		{"two tenants", line + "Host: h\r\nX-Tenant-ID: a\r\nX-Tenant-ID: b\r\n\r\n"},
 		{"two tiers", line + "Host: h\r\nX-Storage-Tier: 1\r\nX-Storage-Tier: 1\r\n\r\n"},
-		{"another version", "PUT " + filesPrefix + "a HTTP/2.0\r\nHost: h\r\n\r\n"},
-		{"no version", "PUT " + filesPrefix + "a\r\nHost: h\r\n\r\n"},
+		{"another version", "PUT " + request.FilesPrefix + "a HTTP/2.0\r\nHost: h\r\n\r\n"},
+		{"no version", "PUT " + request.FilesPrefix + "a\r\nHost: h\r\n\r\n"},
 		{"no HTTP", "\x16\x03\x01\x00\x05hello\r\n\r\n"},
-		{"too many headers", line + "Host: h\r\n" + strings.Repeat("X-A: 1\r\n", maxHeaderLines) + "\r\n"},
+		{"too many headers", line + "Host: h\r\n" + strings.Repeat("X-A: 1\r\n", parse.MaxHeaderLines) + "\r\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r, closed := w.exchange(c.request, true)

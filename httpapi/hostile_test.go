@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bufio"
-	"bytes"
 	"fmt"
 	"io"
 	"net"
@@ -11,9 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 )
 
 // answers sends bytes on a connection of its own, ends the sending side, and reads
@@ -68,10 +69,10 @@ const smuggled = "GET /smuggled HTTP/1.1\r\nHost: h\r\n\r\n"
 
 func TestHostile_ABodyNeverBecomesARequest(t *testing.T) {
 	open := overTCP(t, Config{})
-	closed, _ := overTLS(t, Config{Tokens: testBearers})
+	closed, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
 	const end = "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
 	for _, rt := range New(Config{}, newFake()).routes {
-		path := strings.NewReplacer("{path:*}", "a", "{id}", "x").Replace(rt.pattern)
+		path := strings.NewReplacer("{path:*}", "a", "{id}", "x").Replace(rt.Pattern)
 		for _, framing := range []struct{ name, head, body string }{
 			{"length", fmt.Sprintf("Content-Length: %d\r\n", len(smuggled)), smuggled},
 			{"chunks", "Transfer-Encoding: chunked\r\n", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(smuggled), smuggled)},
@@ -80,7 +81,7 @@ func TestHostile_ABodyNeverBecomesARequest(t *testing.T) {
 			{"to be upgraded", fmt.Sprintf("Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: "+
 				"AAMAAABkAARAAAAAAAIAAAAA\r\nContent-Length: %d\r\n", len(smuggled)), smuggled},
 		} {
-			t.Run(rt.method+" "+path+" "+framing.name, func(t *testing.T) {
+			t.Run(rt.Method+" "+path+" "+framing.name, func(t *testing.T) {
 				for _, from := range []struct {
 					w     *world
 					token string
@@ -89,9 +90,9 @@ func TestHostile_ABodyNeverBecomesARequest(t *testing.T) {
 					{closed, "Authorization: Bearer acme-ro\r\n"},
 				} {
 					from.w.t = t
-					request := rt.method + " " + path + " HTTP/1.1\r\nHost: h\r\n" + from.token + framing.head +
+					request := rt.Method + " " + path + " HTTP/1.1\r\nHost: h\r\n" + from.token + framing.head +
 						"\r\n" + framing.body
-					neverARequest(t, from.w.answers(request+end, rt.method, "GET"))
+					neverARequest(t, from.w.answers(request+end, rt.Method, "GET"))
 				}
 			})
 		}
@@ -119,8 +120,8 @@ func neverARequest(t *testing.T, got []reply) {
 func TestHostile_FramingThatAnotherHopWouldReadOtherwiseStoresNothing(t *testing.T) {
 	// In the clear, and as a server that other machines reach is: under TLS and tokens.
 	open := overTCP(t, Config{})
-	closed, _ := overTLS(t, Config{Tokens: testBearers})
-	put := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
+	closed, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
+	put := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
 	chunked := put + "Transfer-Encoding: chunked\r\n\r\n"
 	for _, c := range []struct{ name, raw string }{
 		{"a vertical tab before chunked", put + "Transfer-Encoding:\x0bchunked\r\n\r\n0\r\n\r\n" + smuggled},
@@ -179,7 +180,7 @@ func codeOf(t *testing.T, r reply) string {
 
 func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 	open := overTCP(t, Config{MaxHeaderBytes: 8 << 10})
-	closed, _ := overTLS(t, Config{MaxHeaderBytes: 8 << 10, Tokens: testBearers})
+	closed, _ := overTLS(t, Config{MaxHeaderBytes: 8 << 10, Tokens: fixtures.Tokens})
 	host := " HTTP/1.1\r\nHost: h\r\n\r\n"
 	for _, c := range []struct {
 		name, raw string
@@ -195,10 +196,10 @@ func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 		{"two spaces", "GET  /healthz HTTP/1.1\r\nHost: h\r\n\r\n", false},
 		{"tabs for spaces", "GET\t/healthz\tHTTP/1.1\r\nHost: h\r\n\r\n", false},
 		{"a space in the target", "GET /heal thz HTTP/1.1\r\nHost: h\r\n\r\n", false},
-		{"a NUL in the target", "GET " + filesPrefix + "a\x00b" + host, false},
-		{"a control character in the target", "GET " + filesPrefix + "a\x01b" + host, false},
-		{"a bare CR in the target", "GET " + filesPrefix + "a\rb" + host, false},
-		{"a DEL in the target", "GET " + filesPrefix + "a\x7fb" + host, false},
+		{"a NUL in the target", "GET " + request.FilesPrefix + "a\x00b" + host, false},
+		{"a control character in the target", "GET " + request.FilesPrefix + "a\x01b" + host, false},
+		{"a bare CR in the target", "GET " + request.FilesPrefix + "a\rb" + host, false},
+		{"a DEL in the target", "GET " + request.FilesPrefix + "a\x7fb" + host, false},
 		{"a NUL in the method", "GE\x00T /healthz" + host, false},
 		{"a method of brackets", "(GET) /healthz" + host, false},
 		{"an empty method", " /healthz" + host, false},
@@ -214,7 +215,7 @@ func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 		{"half a request line", "GET /hea", true},
 		{"half a header", "GET /healthz HTTP/1.1\r\nHos", false},
 		{"nothing", "", true},
-		{"overlong percent-encoding", "GET " + filesPrefix + strings.Repeat("%25", 2000) + host, false},
+		{"overlong percent-encoding", "GET " + request.FilesPrefix + strings.Repeat("%25", 2000) + host, false},
 		{"a tunnel", "CONNECT internal:22 HTTP/1.1\r\nHost: internal:22\r\n\r\n", false},
 		{"an empty host", "GET http:///healthz HTTP/1.1\r\nHost: \r\n\r\n", true},
 		{"another scheme", "GET gopher://h/healthz" + host, true},
@@ -231,7 +232,7 @@ func TestHostile_WhatIsNoRequestIsRefusedAndTheConnectionClosed(t *testing.T) {
 	}
 	for _, w := range []*world{open, closed} {
 		assert.Empty(t, w.gw.puts)
-		assert.Eventually(t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, 5*time.Millisecond)
+		assert.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, 5*time.Millisecond)
 		assert.Eventually(t, func() bool { return w.server.connections() == 0 }, longEnough, 5*time.Millisecond)
 	}
 }
@@ -255,7 +256,7 @@ func noRequest(t *testing.T, got []reply, silence bool) {
 
 func TestHostile_GarbageBehindARequestEndsTheConnectionAfterItsAnswer(t *testing.T) {
 	open := overTCP(t, Config{})
-	closed, _ := overTLS(t, Config{Tokens: testBearers})
+	closed, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
 	const good = "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
 	for name, garbage := range map[string]string{
 		"bytes": "\xff\xfe\xfd\xfc\r\n\r\n", "a body without a length": "hello, world\r\n\r\n",
@@ -285,7 +286,7 @@ func TestHostile_PipelinedRequestsWhoseAnswersNobodyReadsAreCutOff(t *testing.T)
 	go func() {
 		n := 0
 		for ; n < 100_000; n++ {
-			if _, err := io.WriteString(c, "GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
+			if _, err := io.WriteString(c, "GET "+request.FilesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n"); err != nil {
 				break
 			}
 		}
@@ -294,13 +295,13 @@ func TestHostile_PipelinedRequestsWhoseAnswersNobodyReadsAreCutOff(t *testing.T)
 	assert.Less(t, <-sent, 100_000, "everything was taken in")
 	w.client.CloseIdleConnections()
 	assert.Eventually(t, func() bool { return w.server.connections() == 0 }, longEnough, 5*time.Millisecond)
-	assert.Zero(t, w.server.env.inFlight.Load())
+	assert.Zero(t, w.server.env.InFlight.Load())
 }
 
 func TestHostile_ExpectIsNoWayAroundTheChecks(t *testing.T) {
 	open := overTCP(t, Config{})
-	closed, _ := overTLS(t, Config{Tokens: testBearers})
-	put := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
+	closed, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
+	put := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
 	for _, c := range []struct{ name, raw string }{
 		{"twice", put + "Expect: 100-continue\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\nabc"},
 		{"a list", put + "Expect: 100-continue, 100-continue\r\nContent-Length: 3\r\n\r\nabc"},
@@ -331,7 +332,7 @@ func TestHostile_ABodyInTheSmallestChunksIsNotTakenForFraming(t *testing.T) {
 	w := overTCP(t, Config{})
 	content := pattern(600_000) // 3.6 MB on the wire
 	var raw strings.Builder
-	raw.WriteString("PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n")
+	raw.WriteString("PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n")
 	for _, b := range content {
 		raw.WriteString("1\r\n" + string([]byte{b}) + "\r\n")
 	}
@@ -342,34 +343,18 @@ func TestHostile_ABodyInTheSmallestChunksIsNotTakenForFraming(t *testing.T) {
 	assert.Equal(t, content, w.get("/a").body)
 }
 
-func TestHostile_ALargePieceAtOnceIsNotTakenForFraming(t *testing.T) {
-	limits := Config{}.withDefaults()
-	own := newListener(nil, &limits, newMetrics(prometheus.NewRegistry()), nil).
-		admit(&recorded{in: bytes.NewReader(make([]byte, 64<<20))})
-	b := newBody(own, 64<<20, own, nil)
-	buf := make([]byte, 8<<20)
-	for {
-		_, err := b.Read(buf)
-		if err == io.EOF {
-			break
-		}
-		require.NoError(t, err)
-	}
-	assert.NoError(t, b.failure())
-}
-
 func TestHostile_EveryRouteRefusesAQueryThatItDoesNotKnow(t *testing.T) {
 	w := inMemory(t, Config{})
 	for _, rt := range New(Config{}, newFake()).routes {
-		if !strings.HasPrefix(rt.pattern, basePath) {
+		if !strings.HasPrefix(rt.Pattern, request.BasePath) {
 			continue // probes and documents, which monitors may decorate
 		}
-		if strings.HasPrefix(rt.pattern, filesPrefix) && (rt.method == "GET" || rt.method == "HEAD") {
+		if strings.HasPrefix(rt.Pattern, request.FilesPrefix) && (rt.Method == "GET" || rt.Method == "HEAD") {
 			continue // a link to a file may carry what is none of ours
 		}
-		path := strings.NewReplacer("{path:*}", "a", "{id}", "1").Replace(rt.pattern)
-		r := w.do(rt.method, "http://tiercel"+path+"?nonsense=1", nil)
-		assert.Equal(t, 400, r.status, "%s %s: %s", rt.method, path, r.body)
-		assert.Contains(t, string(r.body), "nonsense", "%s %s", rt.method, path)
+		path := strings.NewReplacer("{path:*}", "a", "{id}", "1").Replace(rt.Pattern)
+		r := w.do(rt.Method, "http://tiercel"+path+"?nonsense=1", nil)
+		assert.Equal(t, 400, r.status, "%s %s: %s", rt.Method, path, r.body)
+		assert.Contains(t, string(r.body), "nonsense", "%s %s", rt.Method, path)
 	}
 }

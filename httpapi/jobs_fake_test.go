@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
@@ -32,23 +33,6 @@ func fakeJobs() []*messages.JobInfo {
 
 func fakePlan() []*messages.PlannedMove {
 	return []*messages.PlannedMove{{Volume: 3, From: "n-1", To: "n-2", Bytes: 200, Why: "n-1 is fuller"}}
-}
-
-func fakeCluster() *messages.ClusterRow {
-	return &messages.ClusterRow{
-		ClusterId: "c-1", ReplicationFactor: 2,
-		Tiers: []*messages.TierRow{
-			{Tier: 1, Prefixes: []string{"/models/"}, Suffixes: []string{".emm"}},
-			{Tier: 2, Prefixes: []string{"/audit/"}},
-			{Tier: 3, Prefixes: []string{"/tmp/"}, Copies: 2, MinCopies: 2, DiskPreference: "any"},
-		},
-		Settings: &messages.Settings{
-			Version: 12, ScrubBytesPerSecond: 8 << 20, WeightFree: 0.4, WeightDisk: 0.3, WeightLoad: 0.2,
-			WeightLatency: 0.1,
-			WarnUsedShare: 0.8, FullUsedShare: 0.9, ReadOnlyUsedShare: 0.97, CompactDeadShare: 0.3,
-			MergeBelowBytes: 64 << 20, RebalanceSpread: 0.1, AutoRebalance: true,
-		},
-	}
 }
 
 func (g *fakeGateway) note(call string) error {
@@ -172,7 +156,7 @@ func (g *fakeGateway) Cluster(context.Context) (*messages.ClusterStatusReply, er
 	if err := g.note("cluster"); err != nil && !g.unchecked {
 		return nil, err
 	}
-	c := fakeCluster()
+	c := fixtures.Cluster()
 	if g.noSettings {
 		c.Settings = nil
 	}
@@ -199,7 +183,7 @@ func (g *fakeGateway) ChangeTier(_ context.Context, set *messages.SetTier) (*mes
 	if err := g.note("change tier"); err != nil {
 		return nil, err
 	}
-	c, row := fakeCluster(), set.Tier
+	c, row := fixtures.Cluster(), set.Tier
 	g.tierAsked = set
 	c.Tiers[row.Tier-1] = row
 	return &messages.ChangeClusterReply{Cluster: c, Job: 21, Warnings: []string{"too few hosts"}}, nil
@@ -212,7 +196,7 @@ func (g *fakeGateway) ChangeSettings(
 		return nil, err
 	}
 	g.autoAsked = autoAsked
-	c := fakeCluster()
+	c := fixtures.Cluster()
 	if g.noSettings {
 		c.Settings.Version = 0
 	}

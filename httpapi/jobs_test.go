@@ -7,8 +7,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"tiercel/messages"
 )
 
 const storageURL = "http://tiercel/api/v1/storage"
@@ -22,8 +20,10 @@ func bodyOf(text string) io.Reader {
 }
 
 const rebalanceJob = `{"job_id":"9","kind":"rebalance","state":"running","subject":"","cause":"asked for by an operator",
- "progress":{"done_bytes":100,"total_bytes":300,"done_items":1,"total_items":3,"percent":33.3},"eta_seconds":4,"bytes_per_second":50,
- "bandwidth_limit_bytes_per_second":50,"blockers":["n-2 is full"],"quarantined":[{"volume_id":4,"reason":"damaged","since":"1970-01-01T00:00:00.001Z"}],
+ "progress":{"done_bytes":100,"total_bytes":300,"done_items":1,"total_items":3,"percent":33.3},"eta_seconds":4,
+"bytes_per_second":50,
+ "bandwidth_limit_bytes_per_second":50,"blockers":["n-2 is full"],
+"quarantined":[{"volume_id":4,"reason":"damaged","since":"1970-01-01T00:00:00.001Z"}],
  "moves":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],
  "created_at":"1970-01-01T00:00:00.001Z","changed_at":"1970-01-01T00:00:00.002Z","ended_at":null}`
 
@@ -51,24 +51,6 @@ func TestJobs_AreShownAsTheContractNamesThem(t *testing.T) {
 	assert.Equal(t, "", ids("/jobs?kind=repair&state=running"))
 	assert.Equal(t, "9 9 8", ids("/rebalance"), "the current one, and all")
 	assertDescribed(t, doc, "JobList", w.do("GET", clusterURL+"/jobs", nil).body)
-}
-
-func TestPercent_CountsBytesElseItemsAndIsWholeOnlyAtTheEnd(t *testing.T) {
-	const running, done = messages.JobState_RUNNING, messages.JobState_DONE
-	for _, c := range []struct {
-		row  *messages.JobRow
-		want float64
-	}{
-		{&messages.JobRow{State: running}, 0},
-		{&messages.JobRow{State: running, DoneItems: 1, TotalItems: 3}, 33.3},
-		{&messages.JobRow{State: running, DoneBytes: 1, TotalBytes: 4, DoneItems: 3, TotalItems: 3}, 25},
-		{&messages.JobRow{State: running, DoneBytes: 1 << 63, TotalBytes: 1 << 63}, 99.9},
-		{&messages.JobRow{State: running, DoneBytes: 9, TotalBytes: 4}, 99.9},
-		{&messages.JobRow{State: done, DoneBytes: 1, TotalBytes: 4}, 100},
-		{&messages.JobRow{State: done}, 100},
-	} {
-		assert.InDelta(t, c.want, percent(c.row), 1e-9, c.row)
-	}
 }
 
 func TestJobs_TakeTheirOrders(t *testing.T) {
@@ -114,9 +96,12 @@ func TestReplication_IsShownByTier(t *testing.T) {
 	r := inMemory(t, Config{}).do("GET", clusterURL+"/replication", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, `{"pending_operations":2,"tiers":[
-	 {"tier":1,"name":"critical","volumes":{"open":1,"sealed":2,"retiring":0,"degraded":1,"stranded":0,"lost":0},"debt_bytes":64,"oldest_debt_seconds":7.5,"followers":[]},
-	 {"tier":2,"name":"important","volumes":{"open":1,"sealed":0,"retiring":0,"degraded":0,"stranded":0,"lost":0},"debt_bytes":0,"oldest_debt_seconds":0,"followers":[{"worker_id":"n-2","lag_bytes":5,"lag_ms":6}]},
-	 {"tier":3,"name":"rebuildable","volumes":{"open":0,"sealed":0,"retiring":0,"degraded":0,"stranded":0,"lost":0},"debt_bytes":0,"oldest_debt_seconds":0,"followers":[]}]}`, string(r.body))
+	 {"tier":1,"name":"critical","volumes":{"open":1,"sealed":2,"retiring":0,"degraded":1,"stranded":0,"lost":0},
+"debt_bytes":64,"oldest_debt_seconds":7.5,"followers":[]},
+	 {"tier":2,"name":"important","volumes":{"open":1,"sealed":0,"retiring":0,"degraded":0,"stranded":0,"lost":0},
+"debt_bytes":0,"oldest_debt_seconds":0,"followers":[{"worker_id":"n-2","lag_bytes":5,"lag_ms":6}]},
+	 {"tier":3,"name":"rebuildable","volumes":{"open":0,"sealed":0,"retiring":0,"degraded":0,"stranded":0,"lost":0},
+"debt_bytes":0,"oldest_debt_seconds":0,"followers":[]}]}`, string(r.body))
 }
 
 func TestOperations_EveryWayToAskWrongly(t *testing.T) {

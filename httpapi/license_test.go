@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/warning"
+	"tiercel/httpapi/admin"
 	"tiercel/messages"
 )
 
@@ -34,7 +35,8 @@ func TestLicense_IsShownAndInstalled(t *testing.T) {
 	doc, _ := readDocument(t)
 	want := `{"level":"standard","state":"active","id":"l-1","customer":"Example","licensed_level":"standard","issued_at":"2026-03-04T05:06:07Z","expires_at":"2026-03-05T08:52:47Z",
 	 "installed_at":"2026-03-04T05:06:08Z","development":true,"key":"0011","cluster":"c-1","max_workers":2,"workers":1,
-	 "features":{"data_workers":2,"storage_clustering":true,"tiered_replication":[2,3],"synchronous_replication":false,"auto_rebalancing":false},"warnings":["it ends soon"]}`
+	 "features":{"data_workers":2,"storage_clustering":true,"tiered_replication":[2,3],"synchronous_replication":false,
+"auto_rebalancing":false},"warnings":["it ends soon"]}`
 	r := w.do("GET", storageURL+"/license", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, want, string(r.body))
@@ -49,7 +51,7 @@ func TestLicense_IsShownAndInstalled(t *testing.T) {
 
 	e := wantError(t, w.do("PUT", storageURL+"/license", bodyOf("something else")), 400, "invalid_argument")
 	assert.Equal(t, "license_malformed", e.Error.Details["reason"])
-	e = wantError(t, w.do("PUT", storageURL+"/license", bodyOf(strings.Repeat("x", maxLicenseBytes+1))),
+	e = wantError(t, w.do("PUT", storageURL+"/license", bodyOf(strings.Repeat("x", admin.MaxLicenseBytes+1))),
 		413, "too_large")
 	assert.Equal(t, "license_too_long", e.Error.Details["reason"])
 	wantError(t, w.do("PUT", storageURL+"/license?force=1", bodyOf("TIERCEL")), 400, "invalid_argument")
@@ -86,20 +88,4 @@ func TestLicense_IsPartOfTheStatus(t *testing.T) {
 	assert.Equal(t, "2026-03-05T08:52:47Z", s.License.ExpiresAt)
 	assert.Empty(t, s.License.Features, "those are in GET /license")
 	assert.NotContains(t, s.Unknown, "license")
-}
-
-func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
-	text := func(licensed, wanted uint32) string {
-		r := receipt{
-			path: "/a", row: &messages.FileRow{Tier: 1}, wanted: wanted,
-			volumes: []*messages.VolumeRow{
-				{Id: 1, Tier: 1, State: messages.VolumeState_OPEN, LicensedCopies: licensed,
-					Members: []*messages.VolumeMember{{Node: "n-1"}}},
-			},
-		}
-		return string(r.append(nil))
-	}
-	assert.Contains(t, text(1, 3), `"copies_wanted":3,"copies_durable":1,"limited_by":"license"}`)
-	assert.NotContains(t, text(0, 3), "limited_by")
-	assert.NotContains(t, text(1, 1), "limited_by", "one copy is what the tier wants")
 }

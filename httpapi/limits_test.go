@@ -18,11 +18,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
 func putHeader(length int64) string {
-	return fmt.Sprintf("PUT %sa HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", filesPrefix, length)
+	return fmt.Sprintf("PUT %sa HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", request.FilesPrefix, length)
 }
 
 // send opens a connection, writes text and, if asked, ends the sending side.
@@ -42,7 +44,7 @@ func (w *world) send(text string, end bool) (net.Conn, *bufio.Reader) {
 
 func TestPut_ABodyThatEndsEarlyStoresNothing(t *testing.T) {
 	w := overTCP(t, Config{})
-	chunked := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+	chunked := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
 	for name, request := range map[string]string{
 		"nothing of it":           putHeader(10),
 		"some of it":              putHeader(10) + "abc",
@@ -69,7 +71,7 @@ func TestPut_ABodyThatEndsEarlyStoresNothing(t *testing.T) {
 
 func TestPut_AClientMayEndItsSideAfterTheWholeBody(t *testing.T) {
 	w := overTCP(t, Config{})
-	chunked := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+	chunked := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
 	for _, request := range []string{
 		putHeader(3) + "abc",
 		chunked + "3\r\nabc\r\n0\r\n\r\n",
@@ -105,7 +107,7 @@ func TestPut_AGatewaysRefusalArrivesThoughTheBodyIsNotRead(t *testing.T) {
 func TestPut_ASmallUnreadBodyDoesNotEndTheConnectionOrBecomeARequest(t *testing.T) {
 	w := overTCP(t, Config{})
 	smuggled := "GET /healthz HTTP/1.1\r\nHost: h\r\n\r\n"
-	_, br := w.send("PUT "+filesPrefix+"../a HTTP/1.1\r\nHost: h\r\nContent-Length: "+fmt.Sprint(len(smuggled))+
+	_, br := w.send("PUT "+request.FilesPrefix+"../a HTTP/1.1\r\nHost: h\r\nContent-Length: "+fmt.Sprint(len(smuggled))+
 		"\r\n\r\n"+smuggled+
 		"GET /nothing HTTP/1.1\r\nHost: h\r\n\r\n", false)
 	wantError(t, readReply(t, br, "PUT"), 400, "invalid_argument")
@@ -121,7 +123,7 @@ func TestPut_ABodyMayNotBeReadAfterItsRequest(t *testing.T) {
 	}
 	w.put("/a", []byte("hello"))
 	_, err := kept.Read(make([]byte, 1))
-	assert.ErrorIs(t, err, errBodyClosed)
+	assert.ErrorIs(t, err, request.ErrBodyClosed)
 }
 
 func TestPut_DeclaringTooMuchIsRefused(t *testing.T) {
@@ -135,7 +137,7 @@ func TestSlowClient_ThatStallsInABodyIsCutOff(t *testing.T) {
 	w := overTCP(t, Config{StallTimeout: 60 * time.Millisecond})
 	for _, request := range []string{
 		putHeader(100_000) + strings.Repeat("a", 20_000),
-		"PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nab",
+		"PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nab",
 	} {
 		_, br := w.send(request, false)
 		wantError(t, readReply(t, br, "PUT"), 504, "deadline_exceeded")
@@ -147,7 +149,8 @@ func TestSlowClient_ThatStallsInABodyIsCutOff(t *testing.T) {
 
 func TestSlowClient_ThatDripsBelowTheRateIsCutOff(t *testing.T) {
 	w := overTCP(t, Config{
-		StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20, Crowded: func() bool { return true },
+		StallTimeout: 10 * time.Second, RateGrace: 50 * time.Millisecond, MinBytesPerSecond: 1 << 20,
+		Crowded: func() bool { return true },
 	})
 	c, br := w.send(putHeader(1<<20)+strings.Repeat("a", 9000), false)
 	stop := drip(c, time.Millisecond)
@@ -182,7 +185,7 @@ func TestSlowClient_ThatKeepsMovingIsServedBeyondEveryTimeout(t *testing.T) {
 		StallTimeout: stall, HeaderTimeout: time.Second, RateGrace: 500 * time.Millisecond, MinBytesPerSecond: 1,
 	})
 	const pieces, piece = 50, 1000
-	patiently(t, func() error {
+	fixtures.Patiently(t, func() error {
 		// The first 8 KiB are read before the handler runs and do not count for the rate.
 		c, br := w.send(putHeader(8192+pieces*piece)+strings.Repeat("a", 8192), false)
 		start := time.Now()
@@ -224,8 +227,9 @@ func TestUnusedConnection_IsClosedWithoutAnAnswer(t *testing.T) {
 func TestSlowClient_ThatStopsReadingIsCutOff(t *testing.T) {
 	w := overTCP(t, Config{StallTimeout: 60 * time.Millisecond})
 	w.stored("/big", pattern(20<<20))
-	_, br := w.send("GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
-	assert.Eventually(t, func() bool { return valueOf(w.server.env.met.cutResponses) == 1 }, longEnough, 5*time.Millisecond)
+	_, br := w.send("GET "+request.FilesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
+	assert.Eventually(t, func() bool { return fixtures.ValueOf(w.server.env.Meters.CutResponses) == 1 }, longEnough,
+		5*time.Millisecond)
 	assert.ErrorIs(t, readReply(t, br, "GET").err, io.ErrUnexpectedEOF)
 }
 
@@ -244,9 +248,9 @@ func TestSlowClient_ThatReadsSlowlyButSteadilyGetsEverything(t *testing.T) {
 		// Small, so that how slowly it is read is how slowly it can be sent.
 		return c, c.(*net.TCPConn).SetReadBuffer(64 << 10)
 	}
-	patiently(t, func() error {
+	fixtures.Patiently(t, func() error {
 		start := time.Now()
-		_, br := w.send("GET "+filesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
+		_, br := w.send("GET "+request.FilesPrefix+"big HTTP/1.1\r\nHost: h\r\n\r\n", false)
 		slow := bufio.NewReaderSize(&pausing{c: br, every: 1 << 20, pause: 600 * time.Millisecond}, 1<<20)
 		r, err := nextReply(slow, "GET")
 		if err = errors.Join(err, r.err); err != nil {
@@ -347,13 +351,4 @@ func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
-}
-
-func TestAddresses_OfOneIPv6NetworkCountAsOne(t *testing.T) {
-	key := func(ip string) ipKey { return keyOf(&net.TCPAddr{IP: net.ParseIP(ip), Port: 1}) }
-	assert.Equal(t, key("2001:db8::1"), key("2001:db8::ffff:2"))
-	assert.NotEqual(t, key("2001:db8::1"), key("2001:db8:0:1::1"))
-	assert.NotEqual(t, key("10.0.0.1"), key("10.0.0.2"))
-	assert.Equal(t, key("10.0.0.1"), key("::ffff:10.0.0.1"))
-	assert.False(t, keyOf(&net.UnixAddr{}).addr.IsValid())
 }

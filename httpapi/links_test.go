@@ -15,6 +15,8 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -87,18 +89,19 @@ func TestLinkCalls_AreBoundedAndHeartbeatsDoNotWaitForContent(t *testing.T) {
 	for _, body := range [][]byte{nil, {1, 255}, {0, 0}, store[:len(store)-1], swelling} {
 		wantError(t, w.callLink("", body), 400, "invalid_argument")
 	}
-	head := fmt.Sprintf("POST %s/cluster/link-calls HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n", basePath,
+	head := fmt.Sprintf("POST %s/cluster/link-calls HTTP/1.1\r\nHost: h\r\nContent-Length: %d\r\n\r\n",
+		request.BasePath,
 		messages.MaxLinkBytes+1)
 	wantError(t, w.raw(head+string(pattern(9<<10))), 413, "too_large") // before the rest is sent
 	require.Eventually(t, func() bool {
-		turns, _ := w.server.env.linkTurns.Use()
-		return turns == 0 && w.server.env.batches.held.Load() == 0
+		turns, _ := w.server.env.LinkTurns.Use()
+		return turns == 0 && w.server.env.Batches.Held.Load() == 0
 	}, time.Minute, time.Millisecond, "memory is given back")
 
-	for w.server.env.linkTurns.Try("busy", 1) {
+	for w.server.env.LinkTurns.Try("busy", 1) {
 	}
 	assert.Equal(t, 200, w.callLink("", store).status, "another tenant's link still gets a turn")
-	for owner := "a"; w.server.env.linkTurns.Try(owner, 1); owner += "a" {
+	for owner := "a"; w.server.env.LinkTurns.Try(owner, 1); owner += "a" {
 	}
 	heartbeat := framed(&messages.LinkCall{Kind: &messages.LinkCall_Query{Query: &messages.LinkQuery{}}})
 	assert.Equal(t, 200, w.callLink("", heartbeat).status)
@@ -109,7 +112,7 @@ func TestLinks_ABadRequestSaysWhatIsWrong(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"prefix":["/a/"]}`: `did you mean "prefixes"`, `{"prefixes":"/a/"}`: "list of strings",
 		`{"endpoints":[1]}`: "list of strings",
-		`{"mode":"both"}`:   "one_way or two_way", `{"` + limitField + `":-1}`: "whole number",
+		`{"mode":"both"}`:   "one_way or two_way", `{"` + parse.BandwidthField + `":-1}`: "whole number",
 		`{"name":"dr"}`: "--link-secrets",
 	} {
 		r := w.do("POST", storageURL+"/cluster/links", strings.NewReader(body))

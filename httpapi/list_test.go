@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/request"
 )
 
 type listedFile struct {
@@ -99,9 +101,9 @@ func TestJSONBody_IsReadStrictly(t *testing.T) {
 		e := wantError(t, post(body), 400, "invalid_argument")
 		assert.Contains(t, e.Error.Message, want, body)
 	}
-	wantError(t, post(`{"from":"/`+strings.Repeat("a", maxJSONBytes)+`"}`), 413, "too_large")
+	wantError(t, post(`{"from":"/`+strings.Repeat("a", request.MaxJSONBytes)+`"}`), 413, "too_large")
 	wantError(t, w.do("POST", "http://tiercel/api/v1/storage/move",
-		struct{ *strings.Reader }{strings.NewReader(strings.Repeat(" ", maxJSONBytes+1))}), 413, "too_large")
+		struct{ *strings.Reader }{strings.NewReader(strings.Repeat(" ", request.MaxJSONBytes+1))}), 413, "too_large")
 	assert.Equal(t, 200, post(` {"from":"\/a","to":"/\ud83d\ude00","overwrite":null} `+"\n").status)
 	assert.Equal(t, []string{"/😀"}, w.listAll(t, "", ""))
 }

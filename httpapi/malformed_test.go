@@ -6,15 +6,19 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/connection"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 )
 
 // Each is a request as it could come from a broken client, in the clear and under TLS with
 // a token; what is said of it names the cause.
 func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 	open := overTCP(t, Config{})
-	closed, _ := overTLS(t, Config{Tokens: testBearers})
+	closed, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
 	const get = "GET /healthz HTTP/1.1\r\nHost: h\r\n"
-	put := "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
+	put := "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer acme-rw\r\n"
 	chunked := put + "Transfer-Encoding: chunked\r\n\r\n"
 	said := map[string]bool{}
 	for _, c := range []struct{ name, raw, says string }{
@@ -87,7 +91,7 @@ func TestMalformed_TheCauseIsNamedAndWhatWasSentIsNotRepeated(t *testing.T) {
 	for text := range said {
 		all.WriteString(text)
 	}
-	for _, m := range append(malformations, brokenBodies...) {
-		assert.Contains(t, all.String(), m.means, "no request here is told this")
+	for _, m := range append(connection.Malformations, connection.BrokenBodies...) {
+		assert.Contains(t, all.String(), m.Means, "no request here is told this")
 	}
 }

@@ -3,26 +3,13 @@ package httpapi
 import (
 	"context"
 	"testing"
-	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/valyala/fasthttp"
 
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
-
-func TestMetrics_CountingARequestAllocatesNothing(t *testing.T) {
-	m := newMetrics(prometheus.NewRegistry())
-	s3 := m.route("s3", "GET")
-	var ctx fasthttp.RequestCtx
-	ctx.Error("<Error><Code>NoSuchKey</Code></Error>", 404)
-	assert.Zero(t, testing.AllocsPerRun(999, func() {
-		s3.observe(404, time.Second)
-		s3.countXMLError(&ctx.Response)
-	}))
-	assert.Equal(t, 1000.0, valueOf(m.errors.WithLabelValues("s3", "GET", "NoSuchKey")))
-}
 
 // troubledMaster answers what a scrape asks, with another number in each field.
 type troubledMaster struct {
@@ -71,7 +58,8 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		s := New(Config{MasterTerm: func() uint64 { return 1 }, ScrapeTimeout: longEnough}, master)
 		var ctx fasthttp.RequestCtx
 		ctx.Request.SetRequestURI("http://tiercel/metrics")
-		assert.NoError(t, s.routeOf("GET", []byte("/metrics")).serve(&call{s: s.env, ctx: &ctx, query: []byte(query)}))
+		assert.NoError(t,
+			s.routeOf("GET", []byte("/metrics")).Serve(&request.Call{Env: s.env, HTTP: &ctx, Query: []byte(query)}))
 		return string(ctx.Response.Body())
 	}
 	text := scrape(&troubledMaster{}, "tenants=true")

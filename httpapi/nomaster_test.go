@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/warning"
+	"tiercel/httpapi/batch"
 	"tiercel/messages"
 )
 
@@ -114,8 +115,8 @@ func TestWithoutMaster_AFileIsMarkedWhetherThisNodeKnowsItOrNot(t *testing.T) {
 	for _, want := range []string{"no_master", ""} {
 		h, err := entries.Next()
 		require.NoError(t, err)
-		assert.Equal(t, want, h.PAXRecords[paxError])
-		assert.Equal(t, "true", h.PAXRecords[paxUnchecked])
+		assert.Equal(t, want, h.PAXRecords[batch.PaxError])
+		assert.Equal(t, "true", h.PAXRecords[batch.PaxUnchecked])
 	}
 	assert.Equal(t, 200, w.readBatch(`{"paths":["/b"]}`).status, "what this node does not know is told for each file")
 }

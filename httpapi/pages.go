@@ -2,6 +2,9 @@ package httpapi
 
 import (
 	_ "embed"
+
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
 )
 
 // openAPIDocument describes the API in OpenAPI 3.1. A test compares it with the routes.
@@ -9,8 +12,8 @@ import (
 //go:embed openapi.json
 var openAPIDocument []byte
 
-func (c *call) openAPI() error {
-	c.ctx.Response.Header.SetContentTypeBytes(typeJSON)
-	c.ctx.Response.SetBodyRaw(openAPIDocument)
+func serveOpenAPI(c *request.Call) error {
+	c.HTTP.Response.Header.SetContentTypeBytes(render.TypeJSON)
+	c.HTTP.Response.SetBodyRaw(openAPIDocument)
 	return nil
 }

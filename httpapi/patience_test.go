@@ -16,6 +16,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -43,9 +46,9 @@ func (w *world) sendThenRead(head string, body io.Reader) (reply, error) {
 func TestRefusal_ReachesAClientThatSendsEverythingBeforeItReads(t *testing.T) {
 	open := overTCP(t, Config{})
 	open.gw.onItem = func(it *model.BatchItem) error { return nil }
-	guarded, _ := overTLS(t, Config{Tokens: testBearers})
-	plain := overTCP(t, Config{Tokens: testBearers})
-	const put, host = "PUT " + filesPrefix + "a HTTP/1.1\r\nHost: h", "\r\nHost: h"
+	guarded, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
+	plain := overTCP(t, Config{Tokens: fixtures.Tokens})
+	const put, host = "PUT " + request.FilesPrefix + "a HTTP/1.1\r\nHost: h", "\r\nHost: h"
 	for _, c := range []struct {
 		name, head string
 		status     int
@@ -58,11 +61,12 @@ func TestRefusal_ReachesAClientThatSendsEverythingBeforeItReads(t *testing.T) {
 		{"a bad tier", put + "\r\nX-Storage-Tier: 9", 400, open},
 		{"a form", put + "\r\nContent-Type: multipart/form-data; boundary=x", 400, open},
 		{"no such route", "PUT /files/a HTTP/1.1" + host, 404, open},
-		{"a wrong method", "POST " + filesPrefix + "a HTTP/1.1" + host, 405, open},
+		{"a wrong method", "POST " + request.FilesPrefix + "a HTTP/1.1" + host, 405, open},
 		{"a header that is none", put + "\r\nbad header", 400, open},
-		{"HTTP/1.0", "PUT " + filesPrefix + "../a HTTP/1.0", 400, open},
-		{"a JSON body that is too long", "POST " + basePath + "/move HTTP/1.1" + host, 413, open},
-		{"a batch that is none", "POST " + basePath + "/batch HTTP/1.1\r\nContent-Type: " + typeTar + host, 400, open},
+		{"HTTP/1.0", "PUT " + request.FilesPrefix + "../a HTTP/1.0", 400, open},
+		{"a JSON body that is too long", "POST " + request.BasePath + "/move HTTP/1.1" + host, 413, open},
+		{"a batch that is none",
+			"POST " + request.BasePath + "/batch HTTP/1.1\r\nContent-Type: " + batch.TypeTar + host, 400, open},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.w.t = t
@@ -98,7 +102,7 @@ func TestBatch_OfAnyNumberOfItemsAnswersAClientThatReadsLast(t *testing.T) {
 		_, err := io.Copy(io.Discard, it.Body)
 		return errors.Join(err, model.Errorf(model.CodeConflict, "x", "%s", strings.Repeat("refused ", 20)))
 	}
-	line := lineOf("/a", strings.Repeat("x", 100))
+	line := fixtures.Line("/a", strings.Repeat("x", 100))
 	for name, c := range map[string]struct {
 		body   string
 		status int
@@ -111,8 +115,9 @@ func TestBatch_OfAnyNumberOfItemsAnswersAClientThatReadsLast(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w.t = t
 			r, err := w.sendThenRead(
-				fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d", basePath,
-					typeNDJSON, len(c.body)), strings.NewReader(c.body))
+				fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d",
+					request.BasePath,
+					batch.TypeNDJSON, len(c.body)), strings.NewReader(c.body))
 			require.NoError(t, err)
 			require.Equal(t, c.status, r.status)
 			assert.Len(t, decodeBatch(t, r).Items, c.listed)
@@ -127,10 +132,10 @@ func TestBatch_ThatEndsEarlyAnswersAClientThatReadsLast(t *testing.T) {
 	for i := range 6000 {
 		entries = append(entries, fmt.Sprintf("%s%d", strings.Repeat("long/", 40), i), "x")
 	}
-	archive := tarOf(t, entries...)
+	archive := fixtures.Tar(t, entries...)
 	rest := int64(64 << 20) // behind the end of the archive
 	r, err := w.sendThenRead(fmt.Sprintf("POST %s/batch HTTP/1.1\r\nHost: h\r\nContent-Type: %s\r\nContent-Length: %d",
-		basePath, typeTar, int64(len(archive))+rest),
+		request.BasePath, batch.TypeTar, int64(len(archive))+rest),
 		io.MultiReader(strings.NewReader(string(archive)), io.LimitReader(endless{}, rest)))
 	require.NoError(t, err)
 	wantError(t, r, 400, "invalid_argument")
@@ -193,7 +198,7 @@ func TestPut_WhoseConditionFailsIsRefusedBeforeItsBody(t *testing.T) {
 			require.NoError(t, err)
 			defer conn.Close()
 			require.NoError(t, conn.SetDeadline(time.Now().Add(longEnough)))
-			head := "PUT " + filesPrefix + c.path + " HTTP/1.1\r\nHost: h" + c.headers + "\r\n\r\n"
+			head := "PUT " + request.FilesPrefix + c.path + " HTTP/1.1\r\nHost: h" + c.headers + "\r\n\r\n"
 			if strings.HasPrefix(c.headers, large) {
 				head += strings.Repeat("x", 8<<10) // of it, which the server below reads first
 			}

@@ -9,23 +9,24 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
 	"tiercel/messages"
 )
 
 // pinWorld has the file /one in one extent, and /three and /other in three. Each extent has 1 MiB.
 func pinWorld(t *testing.T) *world {
 	w := inMemory(t, Config{})
-	w.gw.extentBytes = pieceBytes
-	w.stored("/one", pattern(pieceBytes))
-	w.stored("/three", pattern(3*pieceBytes))
-	w.stored("/other", pattern(3*pieceBytes))
+	w.gw.extentBytes = files.PieceBytes
+	w.stored("/one", pattern(files.PieceBytes))
+	w.stored("/three", pattern(3*files.PieceBytes))
+	w.stored("/other", pattern(3*files.PieceBytes))
 	return w
 }
 
 // wantPins waits for the end of all responses, and checks that n pins were made and released.
 func (w *world) wantPins(n int) {
 	w.t.Helper()
-	require.Eventually(w.t, func() bool { return w.server.env.inFlight.Load() == 0 }, longEnough, time.Millisecond)
+	require.Eventually(w.t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 	assert.EqualValues(w.t, n, w.gw.pins.Load(), "pins made")
 	assert.EqualValues(w.t, n, w.gw.unpins.Load(), "pins released")
 }
@@ -60,7 +61,7 @@ func TestDownload_ReleasesItsPinAfterAFailedRead(t *testing.T) {
 		"remote": func(w *world) { w.gw.remote = true; w.get("/three") },
 		"batch":  func(w *world) { w.readBatch(`{"paths":["/three"]}`) },
 	} {
-		for _, failsAt := range []uint64{0, 2 * pieceBytes} {
+		for _, failsAt := range []uint64{0, 2 * files.PieceBytes} {
 			t.Run(name, func(t *testing.T) {
 				w := pinWorld(t)
 				w.gw.onRead = func(e *messages.Extent, _, _ uint64) error {
@@ -81,7 +82,7 @@ func TestDownload_PinsAgainIfItsFirstPinCameTooLate(t *testing.T) {
 	w.gw.latePins.Store(1)
 	r := w.get("/three")
 	require.NoError(t, r.err)
-	assert.Len(t, r.body, 3*pieceBytes)
+	assert.Len(t, r.body, 3*files.PieceBytes)
 	w.wantPins(1)
 }
 
@@ -99,7 +100,7 @@ func TestBatchRead_ReleasesThePinOfAVersionThatIsGone(t *testing.T) {
 		if replaced.Swap(true) {
 			return nil
 		}
-		w.stored("/three", pattern(2*pieceBytes))
+		w.stored("/three", pattern(2*files.PieceBytes))
 		return model.Errorf(model.CodeNotFound, "read", "the volume is dropped")
 	}
 	require.NoError(t, w.readBatch(`{"paths":["/three"]}`).err)

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bufio"
 	"io"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
 )
 
 func TestErrors_EachCodeHasItsStatusAndForm(t *testing.T) {
@@ -27,7 +28,7 @@ func TestErrors_EachCodeHasItsStatusAndForm(t *testing.T) {
 		"cluster_full": 507,
 	}
 	require.Len(t, want, len(model.Codes))
-	require.Len(t, statuses, len(model.Codes))
+	require.Len(t, render.Statuses, len(model.Codes))
 	for _, code := range model.Codes {
 		t.Run(string(code), func(t *testing.T) {
 			w.gw.onStat = func(string) error {
@@ -69,7 +70,7 @@ func TestErrors_APanicIsAnsweredAndTheServerGoesOn(t *testing.T) {
 	w.gw.onStat = func(string) error { panic("secret") }
 	e := wantError(t, w.get("/a"), 500, "internal")
 	assert.NotContains(t, e.Error.Message, "secret")
-	assert.Zero(t, w.server.env.inFlight.Load())
+	assert.Zero(t, w.server.env.InFlight.Load())
 	assert.Equal(t, 200, w.do("GET", "http://tiercel/healthz", nil).status)
 }
 
@@ -168,7 +169,7 @@ func TestPath_IsDecodedOnceAndOnlyWhenItIsCanonical(t *testing.T) {
 		{"a fragment", "a#b", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := w.raw("GET " + filesPrefix + c.raw + " HTTP/1.1\r\nHost: h\r\n\r\n")
+			r := w.raw("GET " + request.FilesPrefix + c.raw + " HTTP/1.1\r\nHost: h\r\n\r\n")
 			if c.want == "" {
 				wantError(t, r, 400, "invalid_argument")
 				return
@@ -185,13 +186,13 @@ func TestTarget_AbsoluteFormIsAPathAndAmbiguousFormsAreRefused(t *testing.T) {
 		target string
 		status int
 	}{
-		{"http://elsewhere" + filesPrefix + "a", 200},
-		{"http://elsewhere" + filesPrefix + "../a", 400},
-		{"/" + filesPrefix + "a", 404},
+		{"http://elsewhere" + request.FilesPrefix + "a", 200},
+		{"http://elsewhere" + request.FilesPrefix + "../a", 400},
+		{"/" + request.FilesPrefix + "a", 404},
 		{"//files/a", 404},
-		{"//h" + filesPrefix + "a?x=http://", 400},
-		{filesPrefix + "x/../a", 400},
-		{"/x/.." + filesPrefix + "a", 404},
+		{"//h" + request.FilesPrefix + "a?x=http://", 400},
+		{request.FilesPrefix + "x/../a", 400},
+		{"/x/.." + request.FilesPrefix + "a", 404},
 		{"http://elsewhere", 200}, // the dashboard
 		{"*", 400},
 		{"a", 400},
@@ -212,13 +213,13 @@ func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {
 		status        int
 		code          string
 	}{
-		{"path", "PUT " + filesPrefix + "../a" + head + "\r\n", 400, "invalid_argument"},
-		{"tier", "PUT " + filesPrefix + "a" + head + "X-Storage-Tier: 9\r\n\r\n", 400, "invalid_argument"},
-		{"meta", "PUT " + filesPrefix + "a" + head + "X-Meta-A: \xff\r\n\r\n", 400, "invalid_argument"},
-		{"condition", "PUT " + filesPrefix + "a" + head + "If-Match: x\r\n\r\n", 400, "invalid_argument"},
-		{"size", "PUT " + filesPrefix +
+		{"path", "PUT " + request.FilesPrefix + "../a" + head + "\r\n", 400, "invalid_argument"},
+		{"tier", "PUT " + request.FilesPrefix + "a" + head + "X-Storage-Tier: 9\r\n\r\n", 400, "invalid_argument"},
+		{"meta", "PUT " + request.FilesPrefix + "a" + head + "X-Meta-A: \xff\r\n\r\n", 400, "invalid_argument"},
+		{"condition", "PUT " + request.FilesPrefix + "a" + head + "If-Match: x\r\n\r\n", 400, "invalid_argument"},
+		{"size", "PUT " + request.FilesPrefix +
 			"a HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 5497558138881\r\n\r\n", 413, "too_large"},
-		{"JSON size", "POST " + basePath +
+		{"JSON size", "POST " + request.BasePath +
 			"/move HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: 65537\r\n\r\n", 413, "too_large"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -231,7 +232,7 @@ func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {
 	conn, err := w.dial()
 	require.NoError(t, err)
 	defer conn.Close()
-	_, err = io.WriteString(conn, "PUT "+filesPrefix+"a"+head+"\r\n")
+	_, err = io.WriteString(conn, "PUT "+request.FilesPrefix+"a"+head+"\r\n")
 	require.NoError(t, err)
 	br := bufio.NewReader(conn)
 	line, err := br.ReadString('\n')
@@ -242,13 +243,6 @@ func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {
 	_, err = conn.Write(pattern(10000))
 	require.NoError(t, err)
 	assert.Equal(t, 201, readReply(t, br, "PUT").status)
-	assert.Zero(t, w.server.env.inFlight.Load())
+	assert.Zero(t, w.server.env.InFlight.Load())
 	assert.Equal(t, pattern(10000), w.get("/a").body)
-}
-
-func TestDates_OfAllThreeFormsAreTaken(t *testing.T) {
-	for _, form := range []string{http.TimeFormat, time.RFC850, time.ANSIC} {
-		when := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-		assert.True(t, when.Equal(parseDate([]byte(when.Format(form)))), form)
-	}
 }

@@ -13,7 +13,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/parse"
 	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/render"
 )
 
 // besideTCP serves another protocol, which reads the body of /read and refuses everything else.
@@ -46,7 +49,7 @@ func (otherProtocol) Expect(ctx *fasthttp.RequestCtx, _ pipeline.Request) bool {
 }
 
 func (otherProtocol) Reject(response *fasthttp.Response, _ string, err error) {
-	response.SetStatusCode(statuses[model.CodeOf(err)].status)
+	response.SetStatusCode(render.Statuses[model.CodeOf(err)].Code)
 	response.SetBodyString(string(model.CodeOf(err)))
 }
 
@@ -74,7 +77,7 @@ func TestBeside_CutsOffSlowClients(t *testing.T) {
 		c, br := besideTCP(t, cfg).send(request, false)
 		require.NoError(t, c.SetReadDeadline(time.Now().Add(longEnough)))
 		_, err := io.ReadAll(br)
-		assert.NotErrorIs(t, err, os.ErrDeadlineExceeded, clip(request))
+		assert.NotErrorIs(t, err, os.ErrDeadlineExceeded, parse.Clip(request))
 	}
 }
 
@@ -82,7 +85,7 @@ func TestBeside_RefusesWhatIsBeyondItsLimits(t *testing.T) {
 	for _, cfg := range []Config{{MaxConnections: 1}, {MaxRequests: 1}} {
 		w, _ := signedProtocol(t, cfg, nil)
 		w.stall(withToken("PUT", "/signed", ""))
-		require.Eventually(t, w.server.env.gate.Crowded, longEnough, time.Millisecond)
+		require.Eventually(t, w.server.env.Gate.Crowded, longEnough, time.Millisecond)
 		assert.Equal(t, "overloaded", string(w.raw("GET /signed HTTP/1.1\r\nHost: h\r\n\r\n").body))
 	}
 }
@@ -97,6 +100,6 @@ func TestBeside_ErrorsArriveAndAreCounted(t *testing.T) {
 	} {
 		assert.Equal(t, want, string(w.raw(request).body))
 	}
-	assert.Equal(t, 1.0, valueOf(w.server.env.met.requests.WithLabelValues("other", "PUT", "4xx")))
-	assert.Equal(t, 2.0, valueOf(w.server.env.met.requests.WithLabelValues("other", "any", "4xx")))
+	assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.Requests.WithLabelValues("other", "PUT", "4xx")))
+	assert.Equal(t, 2.0, fixtures.ValueOf(w.server.env.Meters.Requests.WithLabelValues("other", "any", "4xx")))
 }

@@ -15,6 +15,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
 )
 
 func TestRange_ParsesAndCoalesces(t *testing.T) {
@@ -68,28 +71,28 @@ func TestRange_ParsesAndCoalesces(t *testing.T) {
 		{"bytes=1 - 2", 10, "invalid_argument"},
 		{"bytes=0-1;2-3", 10, "invalid_argument"},
 		{"bytes=0-1,x", 10, "invalid_argument"},
-		{"bytes=" + strings.Repeat("0-0,", maxRanges), 10, "[0,1)"},
-		{"bytes=" + strings.Repeat("0-0,", maxRanges+1), 10, "invalid_argument"},
+		{"bytes=" + strings.Repeat("0-0,", parse.MaxRanges), 10, "[0,1)"},
+		{"bytes=" + strings.Repeat("0-0,", parse.MaxRanges+1), 10, "invalid_argument"},
 	} {
-		t.Run(clip(c.header), func(t *testing.T) {
-			spans, err := parseRange([]byte(c.header), c.size)
+		t.Run(parse.Clip(c.header), func(t *testing.T) {
+			spans, err := parse.Range([]byte(c.header), c.size)
 			got := "whole"
 			if err != nil {
-				got = string(clientError(err).Code)
+				got = string(render.ClientError(err).Code)
 			} else if len(spans) > 0 {
 				got = strings.Join(spanTexts(spans), " ")
 			}
 			assert.Equal(t, c.want, got)
 		})
 	}
-	spans, err := parseRange(nil, 10)
+	spans, err := parse.Range(nil, 10)
 	assert.Nil(t, spans)
 	assert.NoError(t, err)
 }
 
-func spanTexts(spans []span) (out []string) {
+func spanTexts(spans []parse.Span) (out []string) {
 	for _, s := range spans {
-		out = append(out, fmt.Sprintf("[%d,%d)", s.from, s.to))
+		out = append(out, fmt.Sprintf("[%d,%d)", s.From, s.To))
 	}
 	return out
 }

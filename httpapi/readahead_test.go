@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
 	"tiercel/messages"
 )
 
@@ -21,7 +22,8 @@ func TestReadAhead_FetchesSeveralPiecesAtOnceAndSendsThemInOrder(t *testing.T) {
 	var reads, read atomic.Int64
 	w.gw.onRead = func(_ *messages.Extent, from, to uint64) error {
 		if read.Add(int64(to - from)); reads.Add(1) > 1 {
-			assert.Eventually(t, func() bool { return reads.Load() > readAheadPieces }, longEnough, time.Millisecond)
+			assert.Eventually(t, func() bool { return reads.Load() > files.ReadAheadPieces }, longEnough,
+				time.Millisecond)
 		}
 		return nil
 	}
@@ -46,5 +48,5 @@ func TestReadAhead_APieceThatFailsCutsTheResponseAndAllBuffersComeBack(t *testin
 	r := w.get("/big")
 	assert.ErrorIs(t, r.err, io.ErrUnexpectedEOF)
 	assert.LessOrEqual(t, len(r.body), 2<<20)
-	assert.Eventually(t, func() bool { return w.server.env.streams.Load() == 0 }, longEnough, time.Millisecond)
+	assert.Eventually(t, func() bool { return w.server.env.Streams.Load() == 0 }, longEnough, time.Millisecond)
 }

@@ -7,13 +7,15 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/request"
 )
 
 func TestRecordsDir_CannotBeChanged(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.stored("/.s3/buckets/b", []byte("record"))
 	w.stored("/a", nil)
-	const base = "http://tiercel" + basePath
+	const base = "http://tiercel" + request.BasePath
 	for _, c := range [][3]string{
 		{"PUT", "/files/.s3/buckets/b", "x"},
 		{"DELETE", "/files/%2Es3%2Fbuckets/b", ""},

@@ -7,164 +7,159 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/pipeline"
+	"tiercel/httpapi/admin"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/links"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/httpapi/scrape"
+	"tiercel/httpapi/uploads"
 	"tiercel/messages"
 )
-
-// basePath is where the API begins (docs/api.md).
-const basePath = "/api/v1/storage"
-
-const filesPrefix = basePath + "/files/"
-
-// route is one method of one pattern.
-type route struct {
-	method, pattern string
-	needs           need              // what the caller must have
-	serve           func(*call) error // answers a request
-	expect          func(*call) error // validates a request before 100 Continue; may be nil
-	metrics         *routeMetrics
-	protocol        pipeline.Protocol // nil for the REST API
-}
 
 // declaration says what is served at a path, and who may call it.
 type declaration struct {
 	method, path  string
-	needs         need
-	serve, expect func(*call) error // as in route
+	needs         request.Need
+	serve, expect func(*request.Call) error // as in request.Route
 }
 
-// storageRoutes lists the routes below basePath. The OpenAPI document says the same, and a test compares the two. The
+// storageRoutes lists the routes below BasePath. The OpenAPI document says the same, and a test compares the two. The
 // router wants /files before /files/{path:*}.
 //
-// A path ends with the query parameters that the route takes. The handler finds them in call.params; all others are
+// A path ends with the query parameters that the route takes. The handler finds them in Call.Params; all others are
 // refused. With "?*" the handler reads the query itself.
 func storageRoutes() []declaration {
-	json := (*call).expectJSON
+	json := (*request.Call).ExpectJSON
 	return append([]declaration{
-		{"GET", "/files?prefix&delimiter&limit&cursor", needRead, (*call).listFiles, nil},
-		{"PUT", "/files/{path:*}?*", needWrite, (*call).putFile, (*call).expectPut},
-		{"GET", "/files/{path:*}?*", needRead, (*call).getFile, nil},
-		{"HEAD", "/files/{path:*}?*", needRead, (*call).getFile, nil},
-		{"DELETE", "/files/{path:*}?version&bypass_governance", needWrite, (*call).deleteFile, nil},
-		{"POST", "/move", needWrite, (*call).moveFile, json},
-		{"POST", "/download?path&version", needForm, (*call).download, nil}, // POST for its form; it changes nothing
-		{"POST", "/copy", needWrite, (*call).copyFile, json},
-		{"POST", "/retier", needWrite, (*call).retierFiles, json},
-		{"GET", "/versions?path&prefix&delimiter&at&limit&cursor", needRead, (*call).listVersions, nil},
-		{"POST", "/rollback", needWrite, (*call).rollBack, json},
-		{"GET", "/versioning", needRead, (*call).listVersioning, nil},
-		{"PUT", "/versioning", needWrite, (*call).changeVersioning, json},
-		{"PUT", "/lock?bypass_governance", needWrite, (*call).changeLock, json},
-		{"GET", "/lifecycle?prefix", needRead, (*call).listLifecycle, nil},
-		{"PUT", "/lifecycle?dry_run", needWrite, (*call).setLifecycle, json},
-		{"DELETE", "/lifecycle?prefix&dry_run", needWrite, (*call).removeLifecycle, json},
-		{"POST", "/uploads?path", needWrite, (*call).beginUpload, nil},
-		{"GET", "/uploads?cursor", needRead, (*call).listUploads, nil},
-		{"GET", "/uploads/{id}", needRead, (*call).showUpload, nil},
-		{"PUT", "/uploads/{id}?part", needWrite, (*call).putPart, (*call).expectPart},
-		{"DELETE", "/uploads/{id}", needWrite, (*call).abortUpload, nil},
-		{"POST", "/uploads/{id}/complete", needWrite, (*call).completeUpload, json},
-		{"POST", "/batch/stat?*", needRead, (*call).statFiles, nil},
-		{"POST", "/batch?*", needWrite, (*call).postBatch, (*call).expectBatch},
-		{"POST", "/batch/read?*", needRead, (*call).readFiles, nil}, // POST for its list of paths; it changes nothing
+		{"GET", "/files?prefix&delimiter&limit&cursor", request.NeedRead, files.List, nil},
+		{"PUT", "/files/{path:*}?*", request.NeedWrite, files.Put, files.ExpectPut},
+		{"GET", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
+		{"HEAD", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
+		{"DELETE", "/files/{path:*}?version&bypass_governance", request.NeedWrite, files.Delete, nil},
+		{"POST", "/move", request.NeedWrite, files.Move, json},
+		// POST for its form; it changes nothing
+		{"POST", "/download?path&version", request.NeedForm, files.Download, nil},
+		{"POST", "/copy", request.NeedWrite, files.Copy, json},
+		{"POST", "/retier", request.NeedWrite, files.Retier, json},
+		{"GET", "/versions?path&prefix&delimiter&at&limit&cursor", request.NeedRead, files.ListVersions, nil},
+		{"POST", "/rollback", request.NeedWrite, files.RollBack, json},
+		{"GET", "/versioning", request.NeedRead, files.ListVersioning, nil},
+		{"PUT", "/versioning", request.NeedWrite, files.ChangeVersioning, json},
+		{"PUT", "/lock?bypass_governance", request.NeedWrite, files.ChangeLock, json},
+		{"GET", "/lifecycle?prefix", request.NeedRead, files.ListLifecycle, nil},
+		{"PUT", "/lifecycle?dry_run", request.NeedWrite, files.SetLifecycle, json},
+		{"DELETE", "/lifecycle?prefix&dry_run", request.NeedWrite, files.RemoveLifecycle, json},
+		{"POST", "/uploads?path", request.NeedWrite, uploads.Begin, nil},
+		{"GET", "/uploads?cursor", request.NeedRead, uploads.List, nil},
+		{"GET", "/uploads/{id}", request.NeedRead, uploads.Show, nil},
+		{"PUT", "/uploads/{id}?part", request.NeedWrite, uploads.PutPart, uploads.ExpectPart},
+		{"DELETE", "/uploads/{id}", request.NeedWrite, uploads.Abort, nil},
+		{"POST", "/uploads/{id}/complete", request.NeedWrite, uploads.Complete, json},
+		{"POST", "/batch/stat?*", request.NeedRead, batch.Stat, nil},
+		{"POST", "/batch?*", request.NeedWrite, batch.Post, batch.Expect},
+		{"POST", "/batch/read?*", request.NeedRead, batch.Read, nil}, // POST for its list of paths; it changes nothing
 	}, clusterRoutes()...)
 }
 
-// clusterRoutes lists the routes below basePath that are not about files.
+// clusterRoutes lists the routes below BasePath that are not about files.
 func clusterRoutes() []declaration {
-	json := (*call).expectJSON
+	json := (*request.Call).ExpectJSON
 	return []declaration{
-		{"GET", "/cluster/status", needWatch, (*call).clusterStatus, nil},
-		{"GET", "/cluster/events?after&limit", needWatch, (*call).listEvents, nil},
-		{"GET", "/cluster/history?range", needWatch, (*call).showHistory, nil},
-		{"GET", "/cluster/workers", needWatch, (*call).listWorkers, nil},
-		{"GET", "/cluster/workers/{id}", needWatch, (*call).showWorker, nil},
-		{"DELETE", "/cluster/workers/{id}?force", needManage, (*call).removeWorker, nil},
-		{"GET", "/cluster/master", needWatch, (*call).showMaster, nil},
-		{"POST", "/cluster/master/promote", needManage, (*call).promote, json},
-		{"POST", "/cluster/init", needManage, (*call).initCluster, nil},
-		{"POST", "/cluster/storm-brake/release", needManage, (*call).releaseBrake, nil},
-		{"POST", "/cluster/workers/{id}/drain?dry_run", needManage, (*call).startDrain, nil},
-		{"DELETE", "/cluster/workers/{id}/drain", needManage, (*call).cancelDrain, nil},
-		{"POST", "/cluster/rebalance", needManage, (*call).startRebalance, json},
-		{"GET", "/cluster/rebalance", needWatch, (*call).listRebalances, nil},
-		{"POST", "/cluster/scrub", needManage,
-			startJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }), json},
-		{"GET", "/cluster/jobs?kind&state", needWatch, (*call).listJobs, nil},
-		{"GET", "/cluster/jobs/{id}", needWatch, (*call).showJob, nil},
-		{"POST", "/cluster/jobs/{id}/pause", needManage, (*call).pauseJob, nil},
-		{"POST", "/cluster/jobs/{id}/resume", needManage, (*call).resumeJob, nil},
-		{"POST", "/cluster/jobs/{id}/cancel", needManage, (*call).cancelJob, nil},
-		{"GET", "/cluster/replication", needWatch, (*call).showReplication, nil},
+		{"GET", "/cluster/status", request.NeedWatch, admin.Status, nil},
+		{"GET", "/cluster/events?after&limit", request.NeedWatch, admin.ListEvents, nil},
+		{"GET", "/cluster/history?range", request.NeedWatch, admin.ShowHistory, nil},
+		{"GET", "/cluster/workers", request.NeedWatch, admin.ListWorkers, nil},
+		{"GET", "/cluster/workers/{id}", request.NeedWatch, admin.ShowWorker, nil},
+		{"DELETE", "/cluster/workers/{id}?force", request.NeedManage, admin.RemoveWorker, nil},
+		{"GET", "/cluster/master", request.NeedWatch, admin.ShowMaster, nil},
+		{"POST", "/cluster/master/promote", request.NeedManage, admin.Promote, json},
+		{"POST", "/cluster/init", request.NeedManage, admin.InitCluster, nil},
+		{"POST", "/cluster/storm-brake/release", request.NeedManage, admin.ReleaseBrake, nil},
+		{"POST", "/cluster/workers/{id}/drain?dry_run", request.NeedManage, admin.StartDrain, nil},
+		{"DELETE", "/cluster/workers/{id}/drain", request.NeedManage, admin.CancelDrain, nil},
+		{"POST", "/cluster/rebalance", request.NeedManage, admin.StartRebalance, json},
+		{"GET", "/cluster/rebalance", request.NeedWatch, admin.ListRebalances, nil},
+		{"POST", "/cluster/scrub", request.NeedManage,
+			admin.StartJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }),
+			json},
+		{"GET", "/cluster/jobs?kind&state", request.NeedWatch, admin.ListJobs, nil},
+		{"GET", "/cluster/jobs/{id}", request.NeedWatch, admin.ShowJob, nil},
+		{"POST", "/cluster/jobs/{id}/pause", request.NeedManage, admin.PauseJob, nil},
+		{"POST", "/cluster/jobs/{id}/resume", request.NeedManage, admin.ResumeJob, nil},
+		{"POST", "/cluster/jobs/{id}/cancel", request.NeedManage, admin.CancelJob, nil},
+		{"GET", "/cluster/replication", request.NeedWatch, admin.ShowReplication, nil},
 		// This lists files of all tenants.
-		{"GET", "/cluster/replication/files?state&tenant&limit&cursor", needManage, (*call).listAffected, nil},
-		{"GET", "/cluster/placement/explain?path&size&tier&from", needRead, (*call).explainPlacement, nil},
-		{"GET", "/cluster/config", needWatch, (*call).showConfig, nil},
-		{"PUT", "/cluster/config", needManage, (*call).changeConfig, json},
-		{"GET", "/cluster/backup", needManage, (*call).backup, nil}, // it holds everything
-		{"GET", "/cluster/backups", needWatch, (*call).listBackups, nil},
-		{"DELETE", "/cluster/backups/{id}", needManage, (*call).releaseBackup, nil},
-		{"GET", "/cluster/links", needWatch, onLinks(linkRequest.list), nil},
-		{"POST", "/cluster/links?dry_run", needManage, onLinks(linkRequest.add), json},
-		{"GET", "/cluster/links/{name}", needWatch, onLinks(linkRequest.show), nil},
-		{"PUT", "/cluster/links/{name}", needManage, onLinks(linkRequest.change), json},
-		{"DELETE", "/cluster/links/{name}", needManage, onLinks(linkRequest.remove), nil},
-		{"POST", "/cluster/links/{name}/pause", needManage, onLinks(linkRequest.pause), nil},
-		{"POST", "/cluster/links/{name}/resume", needManage, onLinks(linkRequest.resume), nil},
-		{"POST", "/cluster/links/{name}/compare", needManage, onLinks(linkRequest.compare), nil},
-		{"POST", "/cluster/links/{name}/switch", needManage, onLinks(linkRequest.reverse), nil},
-		{"POST", "/cluster/links/{name}/promote", needManage, onLinks(linkRequest.takeOver), nil},
-		{"GET", "/cluster/links/{name}/files?state&limit&cursor", needManage, onLinks(linkRequest.files), nil},
-		{"POST", "/cluster/link-calls", needLink, (*call).serveLinkCall, nil},
-		{"GET", "/whoami", needToken, (*call).whoami, nil},
-		{"GET", "/tiers", needToken, (*call).listTiers, nil},
-		{"PUT", "/tiers/{id}/config", needManage, (*call).changeTier, json},
-		{"GET", "/license", needWatch, (*call).showLicense, nil},
-		{"PUT", "/license", needManage, (*call).installLicense, json},
-		{"GET", "/quotas?tenant&limit&cursor", needToken, (*call).listQuotas, nil},
-		{"POST", "/quotas", needManage, (*call).changeQuota, json},
-		{"POST", "/quotas/verify", needManage, (*call).verifyQuotas, json},
+		{"GET", "/cluster/replication/files?state&tenant&limit&cursor", request.NeedManage, admin.ListAffected, nil},
+		{"GET", "/cluster/placement/explain?path&size&tier&from", request.NeedRead, admin.ExplainPlacement, nil},
+		{"GET", "/cluster/config", request.NeedWatch, admin.ShowConfig, nil},
+		{"PUT", "/cluster/config", request.NeedManage, admin.ChangeConfig, json},
+		{"GET", "/cluster/backup", request.NeedManage, admin.Backup, nil}, // it holds everything
+		{"GET", "/cluster/backups", request.NeedWatch, admin.ListBackups, nil},
+		{"DELETE", "/cluster/backups/{id}", request.NeedManage, admin.ReleaseBackup, nil},
+		{"GET", "/cluster/links", request.NeedWatch, links.Handler(links.Request.List), nil},
+		{"POST", "/cluster/links?dry_run", request.NeedManage, links.Handler(links.Request.Add), json},
+		{"GET", "/cluster/links/{name}", request.NeedWatch, links.Handler(links.Request.Show), nil},
+		{"PUT", "/cluster/links/{name}", request.NeedManage, links.Handler(links.Request.Change), json},
+		{"DELETE", "/cluster/links/{name}", request.NeedManage, links.Handler(links.Request.Remove), nil},
+		{"POST", "/cluster/links/{name}/pause", request.NeedManage, links.Handler(links.Request.Pause), nil},
+		{"POST", "/cluster/links/{name}/resume", request.NeedManage, links.Handler(links.Request.Resume), nil},
+		{"POST", "/cluster/links/{name}/compare", request.NeedManage, links.Handler(links.Request.Compare), nil},
+		{"POST", "/cluster/links/{name}/switch", request.NeedManage, links.Handler(links.Request.Switch), nil},
+		{"POST", "/cluster/links/{name}/promote", request.NeedManage, links.Handler(links.Request.Promote), nil},
+		{"GET", "/cluster/links/{name}/files?state&limit&cursor", request.NeedManage,
+			links.Handler(links.Request.Files), nil},
+		{"POST", "/cluster/link-calls", request.NeedLink, links.ServeCall, nil},
+		{"GET", "/whoami", request.NeedToken, admin.Whoami, nil},
+		{"GET", "/tiers", request.NeedToken, admin.ListTiers, nil},
+		{"PUT", "/tiers/{id}/config", request.NeedManage, admin.ChangeTier, json},
+		{"GET", "/license", request.NeedWatch, admin.ShowLicense, nil},
+		{"PUT", "/license", request.NeedManage, admin.InstallLicense, json},
+		{"GET", "/quotas?tenant&limit&cursor", request.NeedToken, admin.ListQuotas, nil},
+		{"POST", "/quotas", request.NeedManage, admin.ChangeQuota, json},
+		{"POST", "/quotas/verify", request.NeedManage, admin.VerifyQuotas, json},
 	}
 }
 
-// otherRoutes lists the routes outside basePath. The probes are open, because load balancers and service managers have
+// otherRoutes lists the routes outside BasePath. The probes are open, because load balancers and service managers have
 // no token. So is the page of the dashboard, which holds nothing of the cluster: it asks /cluster/status with the token
 // that it is given. Metrics sum up all tenants, so they want a token that is bound to the cluster.
 func (s *Server) otherRoutes() []declaration {
 	return []declaration{
-		{"GET", "/healthz", needNothing, (*call).health, nil},
-		{"HEAD", "/healthz", needNothing, (*call).health, nil},
-		{"GET", "/startedz", needNothing, (*call).started, nil},
-		{"HEAD", "/startedz", needNothing, (*call).started, nil},
-		{"GET", "/readyz", needNothing, (*call).ready, nil},
-		{"HEAD", "/readyz", needNothing, (*call).ready, nil},
-		{"GET", "/metrics", needWatch, s.env.metricsHandler(s.allMetrics), nil},
-		{"GET", "/batch.proto", needToken, (*call).batchSchema, nil},
-		{"GET", "/openapi.json", needToken, (*call).openAPI, nil},
-		{"GET", "/", needNothing, (*call).dashboard, nil},
+		{"GET", "/healthz", request.NeedNothing, admin.Health, nil},
+		{"HEAD", "/healthz", request.NeedNothing, admin.Health, nil},
+		{"GET", "/startedz", request.NeedNothing, admin.Started, nil},
+		{"HEAD", "/startedz", request.NeedNothing, admin.Started, nil},
+		{"GET", "/readyz", request.NeedNothing, admin.Ready, nil},
+		{"HEAD", "/readyz", request.NeedNothing, admin.Ready, nil},
+		{"GET", "/metrics", request.NeedWatch, scrape.Handler(s.env, s.allMetrics), nil},
+		{"GET", "/batch.proto", request.NeedToken, batch.Schema, nil},
+		{"GET", "/openapi.json", request.NeedToken, serveOpenAPI, nil},
+		{"GET", "/", request.NeedNothing, serveDashboard, nil},
 	}
 }
 
 // newRoute makes the route of a declaration. Without needs, only admins of the cluster may call it.
-func (s *Server) newRoute(prefix string, d declaration) *route {
-	if d.needs == (need{}) {
-		d.needs = needManage
+func (s *Server) newRoute(prefix string, d declaration) *request.Route {
+	if d.needs == (request.Need{}) {
+		d.needs = request.NeedManage
 	}
 	pattern, query, _ := strings.Cut(prefix+d.path, "?")
-	if prefix == basePath && query != "*" {
+	if prefix == request.BasePath && query != "*" {
 		known := strings.FieldsFunc(query, func(r rune) bool { return r == '&' })
 		d.serve, d.expect = withParams(known, d.serve), withParams(known, d.expect)
 	}
-	return &route{
-		method: d.method, pattern: pattern, needs: d.needs, serve: d.serve, expect: d.expect,
-		metrics: s.env.met.route(plainPattern(pattern), d.method),
+	return &request.Route{
+		Method: d.method, Pattern: pattern, Needs: d.needs, Serve: d.serve, Expect: d.expect,
+		Metrics: s.env.Meters.Route(request.PlainPattern(pattern), d.method),
 	}
 }
 
-// withParams returns a handler that decodes the query into call.params and then calls next, which may be nil.
-func withParams(known []string, next func(*call) error) func(*call) error {
-	return func(c *call) (err error) {
-		if c.params, err = strictQuery(c.query, known...); err != nil || next == nil {
+// withParams returns a handler that decodes the query into Call.Params and then calls next, which may be nil.
+func withParams(known []string, next func(*request.Call) error) func(*request.Call) error {
+	return func(c *request.Call) (err error) {
+		if c.Params, err = parse.StrictQuery(c.Query, known...); err != nil || next == nil {
 			return err
 		}
 		return next(c)
@@ -179,90 +174,58 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 	r.HandleOPTIONS = false
 	r.HandleMethodNotAllowed = true
 	for _, d := range storageRoutes() {
-		s.routes = append(s.routes, s.newRoute(basePath, d))
+		s.routes = append(s.routes, s.newRoute(request.BasePath, d))
 	}
 	for _, d := range s.otherRoutes() {
 		s.routes = append(s.routes, s.newRoute("", d))
 	}
 	for _, rt := range s.routes {
-		handler := s.env.handle(rt)
-		if strings.HasPrefix(rt.pattern, basePath) {
-			handler = s.env.traced(plainPattern(rt.pattern), handler)
+		handler := s.env.Handler(rt)
+		if strings.HasPrefix(rt.Pattern, request.BasePath) {
+			handler = s.env.Traced(request.PlainPattern(rt.Pattern), handler)
 		}
-		r.Handle(rt.method, rt.pattern, handler)
+		r.Handle(rt.Method, rt.Pattern, handler)
 	}
-	r.NotFound = s.env.handle(s.stray(noRoute))
-	r.MethodNotAllowed = s.env.handle(s.stray(s.wrongMethod))
+	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
+	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
 	return r.Handler
 }
 
 // stray returns the route for unmatched requests.
-func (s *Server) stray(serve func(*call) error) *route {
-	return &route{
-		method: "any", pattern: "unknown", serve: serve, metrics: s.env.met.route("unknown", "any"), needs: needToken,
+func (s *Server) stray(serve func(*request.Call) error) *request.Route {
+	return &request.Route{
+		Method: "any", Pattern: "unknown", Serve: serve, Metrics: s.env.Meters.Route("unknown", "any"),
+		Needs: request.NeedToken,
 	}
-}
-
-// plainPattern writes {path:*} as {path}, as metrics and the OpenAPI document do.
-func plainPattern(pattern string) string { return strings.Replace(pattern, ":*", "", 1) }
-
-// matches reports whether a path, as on the wire, is one of the route's.
-func (rt *route) matches(path []byte) bool {
-	fixed, rest, wild := strings.Cut(rt.pattern, "{")
-	if !wild {
-		return string(path) == rt.pattern
-	}
-	tail, ok := strings.CutPrefix(string(path), fixed)
-	if !ok || strings.HasPrefix(rest, "path:*}") {
-		return ok
-	}
-	_, end, _ := strings.Cut(rest, "}")
-	segment, ok := strings.CutSuffix(tail, end)
-	return ok && segment != "" && !strings.Contains(segment, "/")
 }
 
 // routeOf returns the route of a request that waits for 100 Continue. A request without a route is let through to its
 // 404.
-func (s *Server) routeOf(method string, path []byte) *route {
+func (s *Server) routeOf(method string, path []byte) *request.Route {
 	for _, rt := range s.routes {
-		if rt.method == method && rt.matches(path) {
+		if rt.Method == method && rt.Matches(path) {
 			return rt
 		}
 	}
-	return s.stray(noRoute)
-}
-
-func noRoute(c *call) error {
-	if string(c.path) == filesPrefix {
-		return errNoPath()
-	}
-	return model.Errorf(model.CodeNotFound, "route request",
-		"there is nothing at %q; files are under %s, and /openapi.json lists the rest",
-		clip(string(c.path)), filesPrefix)
+	return s.stray(request.NoRoute)
 }
 
 // wrongMethod answers for a path that is taken by other methods. The router's
 // own Allow names OPTIONS, which is not among them.
-func (s *Server) wrongMethod(c *call) error {
-	c.ctx.Response.Header.Del("Allow")
-	if string(c.path) == filesPrefix {
-		return errNoPath()
+func (s *Server) wrongMethod(c *request.Call) error {
+	c.HTTP.Response.Header.Del("Allow")
+	if string(c.Path) == request.FilesPrefix {
+		return request.ErrNoPath()
 	}
 	var methods []string
 	for _, rt := range s.routes {
-		if rt.matches(c.path) {
-			methods = append(methods, rt.method)
+		if rt.Matches(c.Path) {
+			methods = append(methods, rt.Method)
 		}
 	}
 	allow := strings.Join(methods, ", ")
-	c.ctx.Response.Header.Set("Allow", allow)
+	c.HTTP.Response.Header.Set("Allow", allow)
 	return model.Errorf(model.CodeMethodNotAllowed, "route request",
 		"the method %s is not allowed here; allowed are %s",
-		clip(string(c.ctx.Method())), allow)
-}
-
-// errNoPath answers for /files/, which the router knows as neither a file nor
-// the listing.
-func errNoPath() error {
-	return badTarget("the file path is empty; files are at %s{path}, their listing at %s/files", filesPrefix, basePath)
+		parse.Clip(string(c.HTTP.Method())), allow)
 }

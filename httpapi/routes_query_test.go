@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/httpapi/request"
 )
 
 func TestRoutes_RefuseUnknownQueryParameters(t *testing.T) {
@@ -13,7 +15,8 @@ func TestRoutes_RefuseUnknownQueryParameters(t *testing.T) {
 	segment := regexp.MustCompile(`\{.*?\}`)
 	for _, d := range storageRoutes() {
 		if path, query, _ := strings.Cut(d.path, "?"); query != "*" {
-			r := w.do(d.method, "http://tiercel"+basePath+segment.ReplaceAllString(path, "1")+"?nonsense=1", nil)
+			r := w.do(d.method, "http://tiercel"+request.BasePath+segment.ReplaceAllString(path, "1")+"?nonsense=1",
+				nil)
 			assert.Contains(t, string(r.body), "unknown query parameter", "%s %s", d.method, path)
 		}
 	}

@@ -13,7 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/admin"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/batch"
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 )
 
 // answers and requests are the Go types of the schemas of the OpenAPI document, which have
@@ -83,7 +87,7 @@ func TestOpenAPI_EveryJSONBodyHasANamedSchema(t *testing.T) {
 	doc, _ := readDocument(t)
 	for path, methods := range doc.Paths {
 		for method, raw := range methods {
-			if method == "parameters" || !strings.HasPrefix(path, basePath) {
+			if method == "parameters" || !strings.HasPrefix(path, request.BasePath) {
 				continue
 			}
 			type body struct {
@@ -272,8 +276,9 @@ func TestAnswers_WrittenByHandAreThoseOfTheGoTypes(t *testing.T) {
 	assertForm[api.Retiered](t,
 		w.do("POST", "http://tiercel/api/v1/storage/retier", strings.NewReader(`{"path":"/b","tier":2}`)).body)
 	assertForm[api.BatchAnswer](t,
-		w.do("POST", batchURL, strings.NewReader(lineOf("/c", "x")+"{}"), "Content-Type: "+typeNDJSON).body)
-	config, err := json.Marshal(configTree(fakeCluster().Settings))
+		w.do("POST", batchURL, strings.NewReader(fixtures.Line("/c", "x")+"{}"),
+			"Content-Type: "+batch.TypeNDJSON).body)
+	config, err := json.Marshal(admin.ConfigTree(fixtures.Cluster().Settings))
 	require.NoError(t, err)
 	assertForm[api.Config](t, config)
 }

@@ -18,6 +18,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 )
 
 // overTLS serves over loopback sockets that speak TLS; plain dials without it.
@@ -54,7 +57,7 @@ func overTLS(t *testing.T, cfg Config) (w *world, plain func() (net.Conn, error)
 }
 
 func TestTLS_CarriesWhatPlainConnectionsDo(t *testing.T) {
-	w, _ := overTLS(t, Config{Tokens: testBearers})
+	w, _ := overTLS(t, Config{Tokens: fixtures.Tokens})
 	content := pattern(3 << 20)
 	w.put("/a", content, "Authorization: Bearer acme-rw")
 	assert.Equal(t, content, w.get("/a", "Authorization: Bearer acme-ro").body)
@@ -85,7 +88,7 @@ func TestTLS_ASlowClientThatMakesProgressIsServedAndAStalledOneCut(t *testing.T)
 
 	w, _ := overTLS(t, limits)
 	w.stored("/a", content)
-	patiently(t, func() error {
+	fixtures.Patiently(t, func() error {
 		slow := ask(w)
 		defer slow.Close()
 		var got bytes.Buffer
@@ -108,7 +111,7 @@ func TestTLS_ASlowClientThatMakesProgressIsServedAndAStalledOneCut(t *testing.T)
 	})
 
 	require.Eventually(t, func() bool {
-		return valueOf(other.server.env.met.cutResponses) == 1
+		return fixtures.ValueOf(other.server.env.Meters.CutResponses) == 1
 	}, longEnough, 5*time.Millisecond)
 	cut, _ := io.Copy(io.Discard, stalled) // ends in the middle of a record
 	assert.Less(t, cut, int64(len(content)))
@@ -137,7 +140,7 @@ func TestTLS_AConnectionBeyondTheLimitIsRefusedInTLS(t *testing.T) {
 	// What is refused has this long for its handshake, too.
 	w, _ := overTLS(t, Config{MaxConnections: 1, LingerTimeout: 10 * time.Second})
 	begun := w.readsBodies()
-	w.stall(withToken("PUT", filesPrefix+"a", ""))
+	w.stall(withToken("PUT", request.FilesPrefix+"a", ""))
 	<-begun
 	c, err := w.dial()
 	require.NoError(t, err)

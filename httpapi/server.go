@@ -14,22 +14,27 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/connection"
+	"tiercel/httpapi/meters"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
 )
 
 // Server answers HTTP for one node. Make one with New.
 type Server struct {
-	env  *env
+	env  *request.Env
 	http *fasthttp.Server
 
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
-	routes    []*route
-	malformed *routeMetrics // requests that never reached a route
+	routes    []*request.Route
+	malformed *meters.Route // requests that never reached a route
 
 	cancel context.CancelFunc // ends the context of every request
 
 	mu        sync.Mutex
-	listeners []*listener
+	listeners []*connection.Listener
 	others    []*fasthttp.Server // of other protocols
 	stopped   bool
 }
@@ -37,17 +42,17 @@ type Server struct {
 // New makes a server in front of gw. It does nothing before Serve.
 func New(cfg Config, gw Gateway) *Server {
 	base, cancel := context.WithCancel(context.Background())
-	s := &Server{env: newEnv(base, cfg, gw), allMetrics: prometheus.NewRegistry(), cancel: cancel}
-	s.env.met.gauges(s.env.cfg.Registry,
-		func() float64 { return float64(s.env.inFlight.Load()) },
+	s := &Server{env: request.NewEnv(base, cfg, gw), allMetrics: prometheus.NewRegistry(), cancel: cancel}
+	s.env.Meters.Gauges(s.env.Config.Registry,
+		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
-	s.malformed = s.env.met.route("malformed", "any")
+	s.malformed = s.env.Meters.Route("malformed", "any")
 	handler := s.buildRouter()
 	s.http = &fasthttp.Server{
 		Name:           "tiercel",
 		HeaderReceived: s.headerReceived,
 		Handler:        handler, ErrorHandler: s.malformedRequest, ExpectHandler: s.expect,
-		Logger: serverLog{s.env.cfg.Logger},
+		Logger: serverLog{s.env.Config.Logger},
 
 		// A body goes to the handler as it arrives, up to 8 KiB of it before the
 		// handler runs; its size is judged there.
@@ -55,12 +60,12 @@ func New(cfg Config, gw Gateway) *Server {
 		MaxRequestBodySize:           math.MaxInt,
 		DisablePreParseMultipartForm: true,
 
-		ReadBufferSize:     s.env.cfg.MaxHeaderBytes,
+		ReadBufferSize:     s.env.Config.MaxHeaderBytes,
 		WriteBufferSize:    8 << 10, // a small file and its header in one write
-		ReadTimeout:        s.env.cfg.HeaderTimeout,
-		IdleTimeout:        s.env.cfg.IdleTimeout,
-		MaxRequestsPerConn: s.env.cfg.MaxRequestsPerConnection,
-		Concurrency:        2*s.env.cfg.MaxConnections + 16, // our listener refuses first, with an API error
+		ReadTimeout:        s.env.Config.HeaderTimeout,
+		IdleTimeout:        s.env.Config.IdleTimeout,
+		MaxRequestsPerConn: s.env.Config.MaxRequestsPerConnection,
+		Concurrency:        2*s.env.Config.MaxConnections + 16, // our listener refuses first, with an API error
 
 		NoDefaultContentType:  true,
 		CloseOnShutdown:       true,
@@ -74,7 +79,7 @@ func New(cfg Config, gw Gateway) *Server {
 // same time as the rest of it.
 func (s *Server) headerReceived(h *fasthttp.RequestHeader) (c fasthttp.RequestConfig) {
 	if h.ContentLength() > 0 {
-		c.ReadTimeout = s.env.cfg.StallTimeout
+		c.ReadTimeout = s.env.Config.StallTimeout
 	}
 	return c
 }
@@ -82,7 +87,7 @@ func (s *Server) headerReceived(h *fasthttp.RequestHeader) (c fasthttp.RequestCo
 // Serve accepts connections on ln until Shutdown, then returns nil. It may be
 // called for several listeners; with Config.TLS they speak it.
 func (s *Server) Serve(ln net.Listener) error {
-	own := newListener(ln, &s.env.cfg, s.env.met, s.refusedConnection)
+	own := connection.NewListener(ln, &s.env.Config, s.env.Meters, s.refusedConnection)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
@@ -90,8 +95,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	}
 	s.listeners = append(s.listeners, own)
 	s.mu.Unlock()
-	go own.recheck(s.env.base)
-	if err := s.http.Serve(own.secured(s.badRequest)); err != nil {
+	go own.Recheck(s.env.Base)
+	if err := s.http.Serve(own.Secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve http on %s: %w", ln.Addr(), err)
 	}
 	return nil
@@ -109,7 +114,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	var err error
 	for _, l := range listeners {
 		err = errors.Join(err, l.Close()) // including one that Serve has not started on yet
-		l.closeConns(false)
+		l.CloseConns(false)
 	}
 	for _, other := range append(others, s.http) {
 		err = errors.Join(err, other.ShutdownWithContext(ctx))
@@ -119,7 +124,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}
 	s.cancel()
 	for _, l := range listeners {
-		l.closeConns(true)
+		l.CloseConns(true)
 	}
 	return fmt.Errorf("shut http down: %w", ctx.Err())
 }
@@ -128,14 +133,14 @@ func (s *Server) connections() (n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.listeners {
-		n += l.opened.Load()
+		n += l.Opened.Load()
 	}
 	return n
 }
 
 // expect validates a request of the REST API that waits for 100 Continue.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
-	return s.env.expectOn(ctx, s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal()))
+	return s.env.Expect(ctx, s.routeOf(string(ctx.Method()), ctx.URI().PathOriginal()))
 }
 
 // refusedConnection is the whole answer to a connection beyond the limits.
@@ -143,7 +148,7 @@ func (s *Server) refusedConnection() []byte {
 	e := &model.Error{
 		Code: model.CodeOverloaded, Message: "too many connections are open; close some, or try again later",
 	}
-	return s.wholeAnswer("429 Too Many Requests\r\nRetry-After: "+retryAfterSeconds(e), e)
+	return s.wholeAnswer("429 Too Many Requests\r\nRetry-After: "+render.RetryAfterSeconds(e), e)
 }
 
 // badRequest is the whole answer to a connection that does not speak our protocol.
@@ -151,8 +156,8 @@ func (s *Server) badRequest(e *model.Error) []byte { return s.wholeAnswer("400 B
 
 // wholeAnswer returns a complete HTTP error response, for a connection that is refused before any request.
 func (s *Server) wholeAnswer(status string, e *model.Error) []byte {
-	id := s.env.appendRequestID(nil)
-	body := appendError(nil, e, id)
+	id := s.env.AppendRequestID(nil)
+	body := render.AppendError(nil, e, id)
 	out := append([]byte("HTTP/1.1 "), status...)
 	out = append(out, "\r\nServer: tiercel\r\nConnection: close\r\nContent-Type: application/json\r\nX-Request-Id: "...)
 	out = append(append(out, id...), "\r\nContent-Length: "...)
@@ -165,5 +170,34 @@ func (s *Server) wholeAnswer(status string, e *model.Error) []byte {
 type serverLog struct{ to *slog.Logger }
 
 func (l serverLog) Printf(format string, args ...any) {
-	l.to.Debug("http server", "detail", withoutSecrets(fmt.Appendf(nil, format, args...)))
+	l.to.Debug("http server", "detail", request.WithoutSecrets(fmt.Appendf(nil, format, args...)))
+}
+
+// malformedRequest answers a request that could not be parsed. The server closes the connection after it.
+func (s *Server) malformedRequest(ctx *fasthttp.RequestCtx, err error) {
+	e := connection.Unreadable(ctx, err)
+	if e == nil {
+		return
+	}
+	id := s.env.AppendRequestID(nil)
+	ctx.Response.Reset()
+	ctx.Response.Header.SetCanonical(render.HeaderRequestID, id)
+	render.WriteError(&ctx.Response, e, render.AppendError(nil, e, id))
+	s.malformed.CountError(string(e.Code))
+	s.malformed.Observe(ctx.Response.StatusCode(), 0)
+}
+
+// Metrics returns all that /metrics can show.
+func (s *Server) Metrics() prometheus.Collector { return s.allMetrics }
+
+// BeginShutdown makes /readyz fail and closes each connection after its next answer, so that clients move to other
+// nodes. Requests are served until Shutdown.
+func (s *Server) BeginShutdown() { s.env.Stopping.Store(true) }
+
+// TakeTraffic returns the requests about files since the last call, by history.RequestKind.
+func (s *Server) TakeTraffic() (out []*messages.RequestCounts) {
+	for kind := range s.env.Traffic {
+		out = append(out, s.env.Traffic[kind].Take())
+	}
+	return out
 }

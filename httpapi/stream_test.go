@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/fixtures"
 	"tiercel/messages"
 )
 
@@ -57,13 +59,14 @@ func TestStream_ThatFailsAfterTheHeaderIsCutAndNeverLooksWhole(t *testing.T) {
 		assert.Less(t, int64(len(r.body)), r.length)
 	}
 	assert.Eventually(t, func() bool {
-		return valueOf(w.server.env.met.cutResponses) == 3 && w.server.env.inFlight.Load() == 0 && w.server.env.streams.Load() == 0
+		return fixtures.ValueOf(w.server.env.Meters.CutResponses) == 3 && w.server.env.InFlight.Load() == 0 &&
+			w.server.env.Streams.Load() == 0
 	}, longEnough, time.Millisecond)
 }
 
 func TestStream_ThatFailsBeforeTheHeaderIsAnError(t *testing.T) {
 	w := inMemory(t, Config{})
-	for _, size := range []int{1, smallFileBytes, smallFileBytes + 1, 5 << 20} {
+	for _, size := range []int{1, files.SmallFileBytes, files.SmallFileBytes + 1, 5 << 20} {
 		w.put("/f", pattern(size))
 		w.gw.onRead = func(*messages.Extent, uint64, uint64) error {
 			return model.Errorf(model.CodeCorrupt, "read", "a block does not match its checksum")
@@ -75,7 +78,7 @@ func TestStream_ThatFailsBeforeTheHeaderIsAnError(t *testing.T) {
 		assert.Len(t, w.get("/f").body, size)
 	}
 	assert.Eventually(t, func() bool {
-		return w.server.env.streams.Load() == 0 && w.server.env.inFlight.Load() == 0
+		return w.server.env.Streams.Load() == 0 && w.server.env.InFlight.Load() == 0
 	}, longEnough, time.Millisecond)
 }
 
@@ -139,15 +142,16 @@ func TestStream_TakesSmallPiecesWhenManyAreUnderWay(t *testing.T) {
 	w := inMemory(t, Config{})
 	content := pattern(3 << 20)
 	w.put("/f", content)
-	w.server.env.streams.Store(maxLargePieces)
+	w.server.env.Streams.Store(files.MaxLargePieces)
 	var largest uint64
 	w.gw.onRead = func(_ *messages.Extent, from, to uint64) error {
 		largest = max(largest, to-from)
 		return nil
 	}
 	assert.True(t, bytes.Equal(content, w.get("/f").body))
-	assert.Equal(t, uint64(crowdedPieceBytes), largest)
-	assert.Eventually(t, func() bool { return w.server.env.streams.Load() == maxLargePieces }, longEnough, time.Millisecond)
+	assert.Equal(t, uint64(files.CrowdedPieceBytes), largest)
+	assert.Eventually(t, func() bool { return w.server.env.Streams.Load() == files.MaxLargePieces }, longEnough,
+		time.Millisecond)
 }
 
 func TestShutdown_LetsRequestsFinishAndClosesIdleConnections(t *testing.T) {

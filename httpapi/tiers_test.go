@@ -1,17 +1,14 @@
 package httpapi
 
 import (
-	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/settings"
+	"tiercel/httpapi/fixtures"
 )
 
 func TestTiers_AreShownWithTheirDefaultsFilledIn(t *testing.T) {
@@ -19,11 +16,14 @@ func TestTiers_AreShownWithTheirDefaultsFilledIn(t *testing.T) {
 	r := w.do("GET", storageURL+"/tiers", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, `{"tiers":[
-	 {"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"],
+	 {"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,
+"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"],
 	  "defaults":["copies","min_copies","disk_preference"],"files":2,"logical_bytes":142},
-	 {"id":2,"name":"important","replication":"async","copies":2,"consistency":"eventual","min_copies":1,"disk_preference":"any","prefixes":["/audit/"],"suffixes":[],
+	 {"id":2,"name":"important","replication":"async","copies":2,"consistency":"eventual","min_copies":1,
+"disk_preference":"any","prefixes":["/audit/"],"suffixes":[],
 	  "defaults":["copies","min_copies","disk_preference"],"files":0,"logical_bytes":0},
-	 {"id":3,"name":"rebuildable","replication":"async","copies":2,"consistency":"best_effort","min_copies":2,"disk_preference":"any","prefixes":["/tmp/"],"suffixes":[],
+	 {"id":3,"name":"rebuildable","replication":"async","copies":2,"consistency":"best_effort","min_copies":2,
+"disk_preference":"any","prefixes":["/tmp/"],"suffixes":[],
 	  "defaults":[],"files":null,"logical_bytes":null}]}`, string(r.body))
 }
 
@@ -33,8 +33,10 @@ func TestTierConfig_ReplacesWhatIsGivenAndKeepsTheRest(t *testing.T) {
 	r := w.do("PUT", storageURL+"/tiers/3/config",
 		strings.NewReader(`{"copies":1,"min_copies":null,"prefixes":["/tmp/","/cache/"]}`))
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.JSONEq(t, `{"id":3,"name":"rebuildable","replication":"none","copies":1,"consistency":"best_effort","min_copies":1,"disk_preference":"any",
-	 "prefixes":["/tmp/","/cache/"],"suffixes":[],"defaults":["min_copies"],"files":null,"logical_bytes":null,"job_id":"21","warnings":["too few hosts"]}`, string(r.body))
+	assert.JSONEq(
+		t, `{"id":3,"name":"rebuildable","replication":"none","copies":1,"consistency":"best_effort","min_copies":1,"disk_preference":"any",
+	 "prefixes":["/tmp/","/cache/"],"suffixes":[],"defaults":["min_copies"],"files":null,"logical_bytes":null,
+"job_id":"21","warnings":["too few hosts"]}`, string(r.body))
 	assertDescribed(t, doc, "TierInfo", r.body)
 }
 
@@ -100,11 +102,6 @@ func TestTierConfig_EveryWayToAskWrongly(t *testing.T) {
 	}
 }
 
-const configText = `{"version":12,"background_bytes_per_second":0,"node_background_bytes_per_second":0,"scrub_bytes_per_second":8388608,
- "placement":{"weights":{"free_capacity":0.4,"disk_type":0.3,"io_load":0.2,"latency":0.1}},"disk":{"warn_used_share":0.8,"full_used_share":0.9,"read_only_used_share":0.97},
- "compaction":{"dead_share":0.3,"merge_below_bytes":67108864},"rebalance":{"spread":0.1,"automatic":true},"quota":{"counts_copies":false},"upgrade":{"hold":false},"uploads":{"expire_after_seconds":0},
- "backup":{"keep_seconds":0}}`
-
 func TestReceipt_NamesTheCopiesThatTheTiersRowWants(t *testing.T) {
 	w := inMemory(t, Config{})
 	assert.Contains(t, string(w.put("/a", []byte("x")).body), `"copies_wanted":3`, "by the replication factor")
@@ -118,7 +115,7 @@ func TestConfig_IsShownWhole(t *testing.T) {
 	doc, _ := readDocument(t)
 	r := w.do("GET", clusterURL+"/config", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.JSONEq(t, configText, string(r.body))
+	assert.JSONEq(t, fixtures.ConfigText, string(r.body))
 	assert.Equal(t, `"12"`, r.header.Get("ETag"))
 	assertDescribed(t, doc, "Config", r.body)
 
@@ -133,7 +130,7 @@ func TestConfig_OfAClusterWithoutSettingsIsGivenWholeOrNotAtAll(t *testing.T) {
 		"If-Match: 0"), 400, "invalid_argument")
 	assert.Equal(t, "must be given: this cluster has no settings yet", e.Error.Details["disk.full_used_share"])
 	assert.NotContains(t, e.Error.Details, "rebalance.spread")
-	whole := strings.Replace(configText, `"version":12,`, "", 1)
+	whole := strings.Replace(fixtures.ConfigText, `"version":12,`, "", 1)
 	r := w.do("PUT", clusterURL+"/config", strings.NewReader(whole), "If-Match: 0")
 	require.Equal(t, 200, r.status, "%s", r.body)
 }
@@ -148,7 +145,8 @@ func TestConfig_TakesAMergePatch(t *testing.T) {
 		want := strings.NewReplacer(`"version":12`, `"version":13`, `"background_bytes_per_second":0`,
 			`"background_bytes_per_second":1000`,
 			`"io_load":0.2,"latency":0.1`, `"io_load":0.1,"latency":0.2`, `"automatic":true`, `"automatic":false`,
-			`"node_background_bytes_per_second":1000`, `"node_background_bytes_per_second":0`).Replace(configText)
+			`"node_background_bytes_per_second":1000`,
+			`"node_background_bytes_per_second":0`).Replace(fixtures.ConfigText)
 		assert.JSONEq(t, want, string(r.body))
 		assert.Equal(t, `"13"`, r.header.Get("ETag"))
 	}
@@ -159,10 +157,10 @@ func TestConfig_SaysWhetherAutomaticRebalancesWereAskedForByName(t *testing.T) {
 	for body, asked := range map[string]bool{
 		`{"rebalance":{"automatic":true}}`:                            true,
 		`{"rebalance":{"automatic":true},"scrub_bytes_per_second":1}`: true,
-		configText:                          true,
-		`{"rebalance":{"automatic":false}}`: false,
-		`{"rebalance":{"spread":0.2}}`:      false,
-		`{}`:                                false,
+		fixtures.ConfigText:                                           true,
+		`{"rebalance":{"automatic":false}}`:                           false,
+		`{"rebalance":{"spread":0.2}}`:                                false,
+		`{}`:                                                          false,
 	} {
 		w := inMemory(t, Config{})
 		r := w.do("PUT", clusterURL+"/config", strings.NewReader(body), "If-Match: *")
@@ -177,7 +175,7 @@ func TestConfig_SaysWhatIsOnAndHasNoEffectByTheLicence(t *testing.T) {
 	w.gw.license = standardLicense()
 	const idle = `"without_effect":[{"key":"rebalance.automatic","feature":"auto_rebalancing","level":"enterprise",` +
 		`"current_level":"standard"}]`
-	want := strings.Replace(configText, "{", "{"+idle+",", 1)
+	want := strings.Replace(fixtures.ConfigText, "{", "{"+idle+",", 1)
 	r := w.do("GET", clusterURL+"/config", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, want, string(r.body))
@@ -246,49 +244,6 @@ func TestConfig_EveryWayToAskWrongly(t *testing.T) {
 		}
 		assert.NotContains(t, w.gw.asked, "change settings", "nothing was changed")
 	}
-}
-
-func FuzzMergePatch(f *testing.F) {
-	for _, s := range []string{
-		`{}`, configText, `{"placement":{"weights":{"io_load":0.1,"latency":0.2}}}`, `{"disk":null}`,
-		`{"rebalance":{"spread":1e-400}}`, `{"version":12.0}`,
-		`{"a.b":{"c":[1,"x",{"y":null}]}}`, `{"placement":{"weights":{"latency":0.1000001}}}`,
-		`{"scrub_bytes_per_second":18446744073709551615}`, `{"\ud800":1}`,
-	} {
-		f.Add([]byte(s))
-	}
-	f.Fuzz(func(t *testing.T, raw []byte) {
-		old := fakeCluster().Settings
-		if s, _, err := decodePatch(raw, nil); !refused(t, err) {
-			require.InDelta(t, 1, s.WeightFree+s.WeightDisk+s.WeightLoad+s.WeightLatency, 0.002)
-		}
-		s, _, err := decodePatch(raw, old)
-		require.True(t, proto.Equal(fakeCluster().Settings, old), "what was there is not touched")
-		if refused(t, err) {
-			return
-		}
-		require.Equal(t, old.Version, s.Version)
-		require.Empty(t, settings.WrongShare(s))
-		require.InDelta(t, 1, s.WeightFree+s.WeightDisk+s.WeightLoad+s.WeightLatency, 0.002)
-		require.True(t, s.WarnUsedShare <= s.FullUsedShare && s.FullUsedShare <= s.ReadOnlyUsedShare)
-		// The whole document, laid over the old one, is the same settings again.
-		doc, err := json.Marshal(configTree(s))
-		require.NoError(t, err)
-		again, _, err := decodePatch(doc, old)
-		require.NoError(t, err, "%s", doc)
-		require.True(t, proto.Equal(s, again), fmt.Sprint(s, again))
-	})
-}
-
-func TestSuggestions_ReachKeysByTheirBranchesAndBeginnings(t *testing.T) {
-	keys := settingKeys()
-	for wrong, want := range map[string]string{
-		"scrub_bytes": "scrub_bytes_per_second", "rebalanc": "rebalance", "placement.weigths": "placement.weights",
-		"spread": "rebalance.spread",
-	} {
-		assert.Equal(t, `; did you mean "`+want+`"?`, suggest(wrong, keys), wrong)
-	}
-	assert.Contains(t, suggest("colour", keys), "known are")
 }
 
 func TestRetier_GoesOnBehindTheNextOfTheAnswerBefore(t *testing.T) {

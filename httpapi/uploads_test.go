@@ -11,13 +11,14 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/request"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
 // The drill TestUploads tries uploads against the real catalog. These tests have the rules of this package.
 
-const uploadsURL = "http://tiercel" + basePath + "/uploads"
+const uploadsURL = "http://tiercel" + request.BasePath + "/uploads"
 
 // Compose refuses the last part as lost, as the catalog words it.
 func (g *fakeGateway) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {

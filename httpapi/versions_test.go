@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
 	"tiercel/messages"
 )
 
@@ -43,7 +44,7 @@ func TestVersions_ABadRequestNeverMeansTheCurrentFile(t *testing.T) {
 	wantError(t, w.do("DELETE", fileURL+"/a?version=999", nil), 404, "not_found")
 	wantError(t, w.do("DELETE", fileURL+"/a?version=999", nil, "If-Match: *"), 400, "invalid_argument")
 	for _, query := range []string{
-		"at=", "at=yesterday", "cursor=" + encodeCursor("default", "", "versions", "short"),
+		"at=", "at=yesterday", "cursor=" + parse.EncodeCursor("default", "", "versions", "short"),
 	} {
 		wantError(t, w.do("GET", storageURL+"/versions?"+query, nil), 400, "invalid_argument")
 	}

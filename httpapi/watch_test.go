@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/history"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
+	"tiercel/httpapi/render"
 	"tiercel/messages"
 )
 
@@ -36,7 +37,7 @@ func answerAt[T any](t *testing.T, w *world, path string) (a T) {
 func TestEvents_AreInWordsAndBadQueriesAreRefused(t *testing.T) {
 	w := inMemory(t, Config{})
 	assert.Equal(t, api.EventList{OldestID: 1, NewestID: 9, Events: []api.Event{{
-		ID: 5, At: timestamp(1000), Kind: "master", Severity: "warning", Text: "n-2 became master after n-1",
+		ID: 5, At: render.Timestamp(1000), Kind: "master", Severity: "warning", Text: "n-2 became master after n-1",
 		Cause: "the old master stopped answering", WorkerID: "n-2", WritesWaitedMs: 1600,
 	}}}, answerAt[api.EventList](t, w, "/cluster/events?after=4&limit=9"))
 	for _, bad := range []string{

@@ -18,11 +18,15 @@ func TestWorkers_AreShownAsTheContractNamesThem(t *testing.T) {
 	r := w.do("GET", clusterURL+"/workers", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
 	assert.JSONEq(t, `{"workers":[
-	 {"worker_id":"n-1","address":"a:1","http_address":"http://a:2","state":"healthy","silent_since":null,"missed_heartbeats":0,"last_heartbeat_at":"1970-01-01T00:00:00.001Z","disk_type":"ssd","disk_error":null,
-	  "dc":"d","rack":"r","host":"h","total_bytes":10,"used_bytes":4,"free_bytes":6,"io_load":0.5,"latency_ms":null,"lag_bytes":0,"lag_ms":0,"volumes":3,"role":"master",
+	 {"worker_id":"n-1","address":"a:1","http_address":"http://a:2","state":"healthy","silent_since":null,
+"missed_heartbeats":0,"last_heartbeat_at":"1970-01-01T00:00:00.001Z","disk_type":"ssd","disk_error":null,
+	  "dc":"d","rack":"r","host":"h","total_bytes":10,"used_bytes":4,"free_bytes":6,"io_load":0.5,"latency_ms":null,
+"lag_bytes":0,"lag_ms":0,"volumes":3,"role":"master",
 	  "candidate_rank":0,"draining":false,"version":"v"},
-	 {"worker_id":"n-2","address":"","http_address":null,"state":"degraded","silent_since":"1970-01-01T00:00:00.001Z","missed_heartbeats":3,"last_heartbeat_at":null,"disk_type":"","disk_error":null,"dc":"","rack":"","host":"",
-	  "total_bytes":null,"used_bytes":null,"free_bytes":null,"io_load":null,"latency_ms":null,"lag_bytes":4096,"lag_ms":250,"volumes":0,"role":"voter","candidate_rank":null,
+	 {"worker_id":"n-2","address":"","http_address":null,"state":"degraded","silent_since":"1970-01-01T00:00:00.001Z",
+"missed_heartbeats":3,"last_heartbeat_at":null,"disk_type":"","disk_error":null,"dc":"","rack":"","host":"",
+	  "total_bytes":null,"used_bytes":null,"free_bytes":null,"io_load":null,"latency_ms":null,"lag_bytes":4096,
+"lag_ms":250,"volumes":0,"role":"voter","candidate_rank":null,
 	  "draining":false,"version":""}]}`, string(r.body))
 
 	r = w.do("GET", clusterURL+"/workers/n-2", nil)
@@ -33,17 +37,13 @@ func TestWorkers_AreShownAsTheContractNamesThem(t *testing.T) {
 		`"cause":"3 heartbeats missed","at":"1970-01-01T00:00:00.001Z"}]`)
 }
 
-func TestWorkers_ADiskThatTakesNothingNewSaysWhy(t *testing.T) {
-	a := newWorker(&messages.WorkerInfo{Node: "n-1", Capacity: &messages.CapacityReport{Failing: "it hangs"}}, false)
-	require.NotNil(t, a.DiskError)
-	assert.Equal(t, "it hangs", *a.DiskError)
-}
-
 func TestMaster_IsShownWithItsCandidates(t *testing.T) {
 	r := inMemory(t, Config{}).do("GET", clusterURL+"/master", nil)
 	require.Equal(t, 200, r.status, "%s", r.body)
-	assert.JSONEq(t, `{"worker_id":"n-1","address":"a:1","epoch":"1.2","since":"1970-01-01T00:00:00.001Z","promoted":true,"candidates":[
-	 {"worker_id":"n-1","rank":0,"score":1,"terms":{"health":1}},{"worker_id":"n-2","rank":1,"score":0,"terms":null,"refusal":"it does not vote"}]}`, string(r.body))
+	assert.JSONEq(
+		t, `{"worker_id":"n-1","address":"a:1","epoch":"1.2","since":"1970-01-01T00:00:00.001Z","promoted":true,"candidates":[
+	 {"worker_id":"n-1","rank":0,"score":1,"terms":{"health":1}},{"worker_id":"n-2","rank":1,"score":0,"terms":null,
+"refusal":"it does not vote"}]}`, string(r.body))
 }
 
 func TestManagement_EveryWayToAskWrongly(t *testing.T) {

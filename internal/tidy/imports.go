@@ -73,12 +73,16 @@ var layers = []layer{
 	{dir: "actors", may: allActors, outside: anyModule},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
+	{dir: "httpapi/s3", may: []string{
+		"messages", "cluster/model", "cluster/lifecycle", "httpapi/pipeline", "httpapi/s3", "internal/multipart",
+	}, outside: anyModule, never: frameless},
 	{dir: "httpapi", may: []string{
 		"messages", "cluster/model", "cluster/settings", "cluster/events", "cluster/history", "cluster/warning",
-		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3",
-		"internal/credit", "internal/metrics",
-		"internal/traces", "internal/multipart",
-	}, outside: anyModule, never: frameless},
+		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
+		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
+		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
+		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape",
+	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{
 			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency",

@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// contentStates maps the API's names to the states of unreadable content.
+var contentStates = map[string]messages.ContentState{
+	"lost": messages.ContentState_CONTENT_LOST, "damaged": messages.ContentState_CONTENT_DAMAGED,
+	"stranded": messages.ContentState_CONTENT_STRANDED,
+}
+
+func contentStateName(s messages.ContentState) string {
+	return strings.ToLower(strings.TrimPrefix(s.String(), "CONTENT_"))
+}
+
+// affectedQuery is what GET /cluster/replication/files asks for.
+type affectedQuery struct {
+	tenant, state, after string
+	limit                uint32
+}
+
+// ListAffected answers GET /cluster/replication/files: the files in lost, damaged or stranded volumes, by tenant and
+// path, a page at a time.
+func ListAffected(c *request.Call) error {
+	req, err := readAffected(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	reply, err := c.Env.Gateway.Affected(ctx, req.tenant, contentStates[req.state], req.after, req.limit)
+	if err != nil {
+		return err
+	}
+	c.SetConsistencyHeader(reply.Unchecked)
+	out := api.AffectedFileList{Files: []api.AffectedFile{}}
+	for _, f := range reply.Files {
+		out.Files = append(out.Files, api.AffectedFile{
+			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
+			State: contentStateName(f.State), VolumeIDs: f.Volumes,
+			Old: f.Old,
+		})
+	}
+	if reply.Next != "" {
+		out.NextCursor = parse.EncodeCursor(req.tenant, "affected", req.state, reply.Next)
+	}
+	return c.AnswerValue(out)
+}
+
+func readAffected(c *request.Call) (req affectedQuery, err error) {
+	req = affectedQuery{tenant: c.Params["tenant"], state: c.Params["state"]}
+	if req.tenant != "" {
+		if err := model.CheckTenant(req.tenant); err != nil {
+			return req, err
+		}
+	}
+	if known := slices.Sorted(maps.Keys(contentStates)); req.state != "" && !slices.Contains(known, req.state) {
+		return req,
+			parse.BadQuery("the state %q is not known%s", parse.Clip(req.state), parse.Suggest(req.state, known))
+	}
+	if req.limit, err = c.Limit(model.MaxListLimit, model.MaxListLimit); err != nil {
+		return req, err
+	}
+	if cursor := c.Params["cursor"]; cursor != "" {
+		req.after, err = parse.DecodeCursor(cursor, req.tenant, "affected", req.state)
+	}
+	return req, err
+}

@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"strconv"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// debtTimeout is how long the status waits for the master's replication figures.
+const debtTimeout = time.Second
+
+// learnDebt replaces the estimate from the catalog rows with the master's figures, if they arrive in time.
+func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusReply) {
+	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
+		return
+	}
+	ctx, cancel := c.Context(debtTimeout)
+	defer cancel()
+	reply, err := request.Ask[*messages.DescribeReplicationReply](ctx, c.Env.Gateway, &messages.DescribeReplication{})
+	if err != nil {
+		return
+	}
+	d := &api.StatusReplication{
+		DebtBytes: noDebt(), OldestDebtSeconds: new(float64), PendingOperations: int64(reply.PendingOperations),
+	}
+	for _, t := range reply.Tiers {
+		d.DebtBytes[strconv.Itoa(int(t.Tier))] = int64(t.DebtBytes)
+		*d.OldestDebtSeconds = max(*d.OldestDebtSeconds, t.OldestDebtSeconds)
+	}
+	a.Replication = d
+}
+
+func noDebt() map[string]int64 { return map[string]int64{"1": 0, "2": 0, "3": 0} }
+
+// debtOfRows estimates the redundancy debt from the catalog: copies that are missing or not verified.
+func debtOfRows(r *messages.ClusterStatusReply) *api.StatusReplication {
+	d := &api.StatusReplication{DebtBytes: noDebt()}
+	for _, v := range r.Volumes {
+		if v.State == messages.VolumeState_RETIRING {
+			continue
+		}
+		whole := uint32(0)
+		for _, m := range v.Members {
+			if m.GetVerified() {
+				whole++
+			} else {
+				d.PendingOperations++
+			}
+		}
+		if wanted := copiesOf(r.Cluster, model.Tier(v.Tier)); whole < wanted && v.LiveBytes > 0 {
+			d.DebtBytes[strconv.Itoa(int(v.Tier))] += v.LiveBytes * int64(wanted-whole)
+		}
+	}
+	return d
+}
+
+// copiesOf returns the copies of a tier, from its row or else from the replication factor.
+func copiesOf(cluster *messages.ClusterRow, tier model.Tier) uint32 {
+	if row := tierRow(cluster, tier); row.GetCopies() > 0 {
+		return row.Copies
+	}
+	return files.CopiesWanted(tier, cluster.GetReplicationFactor())
+}
+
+// tierRow is the row of a tier, nil when there is none.
+func tierRow(cluster *messages.ClusterRow, tier model.Tier) *messages.TierRow {
+	for _, row := range cluster.GetTiers() {
+		if row.GetTier() == uint32(tier) {
+			return row
+		}
+	}
+	return nil
+}
+
+// ShowReplication answers GET /cluster/replication.
+func ShowReplication(c *request.Call) error {
+	reply, err := lookUp[*messages.DescribeReplicationReply](c, &messages.DescribeReplication{})
+	if err != nil {
+		return err
+	}
+	out := api.Replication{PendingOperations: int64(reply.PendingOperations), Tiers: []api.TierReplication{}}
+	for _, t := range reply.Tiers {
+		a := api.TierReplication{
+			Tier: int(t.Tier), Name: model.Tier(t.Tier).Name(), DebtBytes: int64(t.DebtBytes),
+			OldestDebtSeconds: t.OldestDebtSeconds,
+			Volumes: api.VolumeCounts{
+				Open: int64(t.Open), Sealed: int64(t.Sealed), Retiring: int64(t.Retiring),
+				Degraded: int64(t.Degraded), Stranded: int64(t.Stranded), Lost: int64(t.Lost),
+			},
+			Followers: []api.Follower{},
+		}
+		for _, f := range t.Followers {
+			a.Followers = append(a.Followers, api.Follower{
+				WorkerID: f.Node, LagBytes: int64(f.LagBytes), LagMs: f.LagMs,
+			})
+		}
+		out.Tiers = append(out.Tiers, a)
+	}
+	return c.AnswerValue(out)
+}

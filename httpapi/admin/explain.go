@@ -1,0 +1,184 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// explainRequest is the query of an explanation.
+type explainRequest struct {
+	tenant, path, from string
+	size               uint64
+	tier               model.Tier // unset: by the path
+}
+
+func readExplain(c *request.Call) (r explainRequest, err error) {
+	if r.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return r, err
+	}
+	r.path, r.from = c.Params["path"], c.Params["from"]
+	tier, known := model.ParseTier(c.Params["tier"])
+	switch r.tier = tier; {
+	case known:
+	case c.Params["tier"] != "":
+		return r, parse.BadQuery("the tier must be 1 (critical), 2 (important) or 3 (rebuildable), not %q",
+			parse.Clip(c.Params["tier"]))
+	case r.path == "":
+		return r, parse.BadQuery("give a path, a tier, or both")
+	}
+	if r.path != "" {
+		if err := model.CheckPath(r.path); err != nil {
+			return r, parse.BadQuery("the query parameter \"path\": %s", parse.MessageOf(err))
+		}
+	}
+	if size := c.Params["size"]; size != "" {
+		if r.size, err = strconv.ParseUint(size, 10, 64); err != nil || r.size > model.MaxContentBytes {
+			return r, parse.BadQuery("the size must be a number of bytes up to %d, not %q",
+				int64(model.MaxContentBytes), parse.Clip(size))
+		}
+	}
+	if len(r.from) > 128 {
+		return r, parse.BadQuery("the worker %q does not exist; /cluster/workers lists them", parse.Clip(r.from))
+	}
+	return r, nil
+}
+
+// ExplainPlacement answers GET /cluster/placement/explain?path=&size=&tier=&from=.
+func ExplainPlacement(c *request.Call) error {
+	req, err := readExplain(c)
+	if err != nil {
+		return err
+	}
+	status, err := askMaster(c, c.Env.Gateway.Cluster)
+	if err != nil {
+		return err
+	}
+	tier, reason := req.tier, "asked for"
+	if tier == model.TierUnset {
+		tier, reason = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.path)
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	reply, err := request.Ask[*messages.ExplainPlacementReply](ctx, c.Env.Gateway, &messages.ExplainPlacement{
+		Tier: uint32(tier), Bytes: req.size, From: req.from,
+	})
+	if err != nil {
+		return err
+	}
+	out := newExplanation(reply)
+	out.Path, out.Tier, out.TierReason, out.SizeBytes = req.path, int(tier), reason, int64(req.size)
+	if out.Copies == 0 {
+		out.Copies = int(copiesOf(status.GetCluster(), tier))
+	}
+	out.MinCopies = min(int(minCopiesOf(status, tier)), out.Copies) // the licence may allow fewer
+	if req.path != "" {
+		if out.Current, err = whereIs(c, ctx, req, status.GetCluster()); err != nil {
+			return err
+		}
+	}
+	if c.Who != nil && !c.Who.Cluster() {
+		hideSums(out)
+	}
+	return c.AnswerValue(out)
+}
+
+// hideSums removes what a token of one tenant may not see: how full and how busy workers and volumes are. That is the
+// sum over all tenants, from which the work of another one could be derived.
+func hideSums(a *api.Explanation) {
+	a.Workers, a.OpenVolumes = []api.ScoredWorker{}, []api.PlacedVolume{}
+	if a.Current != nil {
+		for i := range a.Current.Volumes {
+			a.Current.Volumes[i].EndBytes = nil
+		}
+	}
+}
+
+func newExplanation(r *messages.ExplainPlacementReply) *api.Explanation {
+	a := &api.Explanation{
+		Copies: int(r.Copies),
+		Weights: api.PlacementTerms{
+			FreeCapacity: r.WeightFree, DiskType: r.WeightDisk, IOLoad: r.WeightLoad, Latency: r.WeightLatency,
+		},
+		Workers: []api.ScoredWorker{}, Choice: append([]string{}, r.Chosen...), OpenVolumes: []api.PlacedVolume{},
+	}
+	for _, w := range r.Workers {
+		j := api.ScoredWorker{
+			WorkerID: w.Node, Terms: api.PlacementTerms{
+				FreeCapacity: w.Free, DiskType: w.Disk, IOLoad: w.Load, Latency: w.Latency,
+			}, Score: w.Score, Detail: w.Detail,
+			OpenVolumes: int(w.Open), Chosen: w.Chosen > 0,
+		}
+		if w.Refusal != "" {
+			j.Refusal = &w.Refusal
+		}
+		if w.Chosen > 0 {
+			j.Place = new(int(w.Chosen))
+		}
+		a.Workers = append(a.Workers, j)
+	}
+	for _, v := range r.Volumes {
+		a.OpenVolumes = append(a.OpenVolumes, newPlacedVolume(v))
+	}
+	return a
+}
+
+func newPlacedVolume(v *messages.VolumeRow) api.PlacedVolume {
+	p := api.PlacedVolume{
+		VolumeID: v.Id, State: volumeStates[v.State], Tier: int(v.Tier),
+		EndBytes: new(int64(max(v.CommittedEnd, v.SealedEnd))), Members: []api.VolumeMember{}, Decision: v.Decision,
+	}
+	for i, m := range v.Members {
+		a := api.VolumeMember{WorkerID: m.Node, Primary: i == 0, Verified: m.Verified, Cause: m.Cause}
+		if m.Job != 0 {
+			a.JobID = new(strconv.FormatUint(m.Job, 10))
+		}
+		p.Members = append(p.Members, a)
+	}
+	return p
+}
+
+// whereIs says where a file is and why; nil when there is none.
+func whereIs(
+	c *request.Call,
+	ctx context.Context, req explainRequest, cluster *messages.ClusterRow,
+) (*api.CurrentPlace, error) {
+	stat, err := c.Env.Gateway.Stat(ctx, req.tenant, req.path, true)
+	c.MarkIfUnchecked(stat)
+	if model.CodeOf(err) == model.CodeNotFound {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	row := stat.Row
+	a := &api.CurrentPlace{
+		Version: row.Version, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), VolumeIDs: []uint64{},
+		Members: []string{}, Volumes: []api.PlacedVolume{},
+	}
+	switch byTable, reason := c.Env.Gateway.TierOf(cluster.GetTiers(), req.path); {
+	case row.TierAsked != 0:
+		a.TierReason = "it was asked for, when the file was stored or moved to the tier"
+	case uint32(byTable) == row.Tier:
+		a.TierReason = reason
+	default:
+		a.TierReason = "it comes from the file's original path or an earlier table; " +
+			"moves and table changes keep the tier"
+	}
+	for _, v := range stat.Volumes {
+		a.VolumeIDs = append(a.VolumeIDs, v.Id)
+		a.Volumes = append(a.Volumes, newPlacedVolume(v))
+		for _, m := range v.Members {
+			if !slices.Contains(a.Members, m.Node) {
+				a.Members = append(a.Members, m.Node)
+			}
+		}
+	}
+	return a, nil
+}

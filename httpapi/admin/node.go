@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/request"
+)
+
+// Health answers /healthz: the process is up.
+func Health(c *request.Call) error { return c.AnswerValue(map[string]string{"status": "ok"}) }
+
+// Ready answers /readyz: reads can be served, and with ?writes=true also writes. Unknown keys are ignored, because some
+// load balancers add their own.
+func Ready(c *request.Call) error {
+	ok, reason := c.Env.Gateway.Ready()
+	switch node := c.Env.Config.Node; {
+	case c.Env.Stopping.Load():
+		ok, reason = false, "the node is stopping"
+	case !ok && node != nil && !c.HTTP.QueryArgs().GetBool("writes"):
+		ok = node.ReadsAlone()
+	}
+	return answerProbe(c, "ready", ok, reason)
+}
+
+// Started answers /startedz: the node has caught up.
+func Started(c *request.Call) error {
+	ok, reason := c.Env.Gateway.Ready()
+	if node := c.Env.Config.Node; node != nil {
+		ok, reason = node.Started(c.Env.Base)
+	}
+	return answerProbe(c, "started", ok, reason)
+}
+
+func answerProbe(c *request.Call, state string, ok bool, reason string) error {
+	if !ok {
+		return model.Errorf(model.CodeUnavailable, state, "not %s: %s", state, reason)
+	}
+	return c.AnswerValue(map[string]bool{state: true})
+}
+
+// InitCluster answers POST /cluster/init.
+func InitCluster(c *request.Call) error {
+	if c.Env.Config.Node == nil {
+		return request.NoRoute(c)
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	founding, err := c.Env.Config.Node.Init(ctx)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(founding)
+}
+
+// Whoami answers GET /whoami.
+func Whoami(c *request.Call) error {
+	a := api.Identity{Authenticated: c.Env.Config.Tokens != nil, Name: c.Who.Name, Role: string(c.Who.Role)}
+	if !c.Who.Cluster() {
+		a.Tenant = &c.Who.Tenant
+	}
+	if !c.Who.Expires.IsZero() {
+		a.ExpiresAt = timeOf(c.Who.Expires.UnixMilli())
+	}
+	return c.AnswerValue(a)
+}

@@ -1,0 +1,136 @@
+package admin
+
+import (
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo {
+	row := tierRow(status.GetCluster(), tier)
+	copies := copiesOf(status.GetCluster(), tier)
+	a := api.TierInfo{
+		ID: int(tier), Name: tier.Name(), Copies: int(copies), MinCopies: int(minCopiesOf(status, tier)),
+		DiskPreference: row.GetDiskPreference(), Defaults: []string{},
+		Prefixes: append([]string{}, row.GetPrefixes()...), Suffixes: append([]string{}, row.GetSuffixes()...),
+	}
+	for _, u := range status.GetTiers() {
+		if u.Tier == uint32(tier) {
+			a.Files, a.LogicalBytes = &u.Files, &u.LogicalBytes
+		}
+	}
+	a.Replication, a.Consistency = replicationOf(tier, copies)
+	if a.DiskPreference == "" {
+		a.DiskPreference = map[model.Tier]string{
+			model.TierCritical: "ssd", model.TierImportant: "any", model.TierRebuildable: "hdd",
+		}[tier]
+	}
+	for _, f := range []struct {
+		name  string
+		unset bool
+	}{
+		{"copies", row.GetCopies() == 0}, {"min_copies", row.GetMinCopies() == 0},
+		{"disk_preference", row.GetDiskPreference() == ""},
+	} {
+		if f.unset {
+			a.Defaults = append(a.Defaults, f.name)
+		}
+	}
+	return a
+}
+
+// replicationOf names how copies are made and what an acknowledged write means: strong,
+// every copy is durable; eventual, the primary is and followers catch up; best_effort,
+// the primary has it.
+func replicationOf(tier model.Tier, copies uint32) (replication, consistency string) {
+	replication = map[model.Tier]string{
+		model.TierCritical: "sync", model.TierImportant: "async", model.TierRebuildable: "async",
+	}[tier]
+	consistency = map[model.Tier]string{
+		model.TierCritical: "strong", model.TierImportant: "eventual", model.TierRebuildable: "best_effort",
+	}[tier]
+	if copies < 2 {
+		replication = "none"
+	}
+	return replication, consistency
+}
+
+// minCopiesOf returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
+// are at least two workers, and one otherwise.
+func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
+	if row := tierRow(status.GetCluster(), tier); row.GetMinCopies() > 0 {
+		return row.MinCopies
+	}
+	present := uint32(0)
+	for _, w := range status.GetWorkers() {
+		if w.State != messages.WorkerState_LEFT {
+			present++
+		}
+	}
+	if tier != model.TierCritical {
+		return 1
+	}
+	return max(1, min(2, present))
+}
+
+// ListTiers answers GET /tiers.
+func ListTiers(c *request.Call) error {
+	status, err := askMaster(c, c.Env.Gateway.Cluster)
+	if err != nil {
+		return err
+	}
+	out := api.TierList{}
+	for _, t := range model.Tiers {
+		a := newTier(status, t)
+		if !c.Who.Cluster() {
+			a.Files, a.LogicalBytes = nil, nil // sums over all tenants
+		}
+		out.Tiers = append(out.Tiers, a)
+	}
+	return c.AnswerValue(out)
+}
+
+// ChangeTier answers PUT /tiers/{id}/config: 200 with the tier as it is then. Fields
+// that are not given stay; null sets the default.
+func ChangeTier(c *request.Call) error {
+	text, _ := c.HTTP.UserValue("id").(string)
+	if text != "1" && text != "2" && text != "3" {
+		return model.Errorf(model.CodeNotFound, "change tier",
+			"there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", parse.Clip(text))
+	}
+	tier := model.Tier(text[0] - '0')
+	body, err := c.ReadJSON()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	status, err := clusterToChange(c, ctx)
+	if err != nil {
+		return err
+	}
+	set, err := decodeTier(body, status.GetCluster(), tier)
+	if err != nil {
+		return err
+	}
+	reply, err := request.Ask[*messages.ChangeClusterReply](ctx, c.Env.Gateway, &messages.ChangeTier{
+		Tier: set.Tier, CopiesAsked: set.CopiesAsked, DiskAsked: set.DiskAsked,
+	})
+	if err != nil {
+		return err
+	}
+	if reply.Cluster != nil {
+		status.Cluster = reply.Cluster
+	}
+	a := newTier(status, tier)
+	a.Warnings = reply.Warnings
+	if reply.Job != 0 {
+		id := strconv.FormatUint(reply.Job, 10)
+		a.JobID = &id
+	}
+	return c.AnswerValue(a)
+}

@@ -1,0 +1,217 @@
+package admin
+
+import (
+	"net/url"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+var volumeStates = map[messages.VolumeState]string{
+	messages.VolumeState_OPEN: "open", messages.VolumeState_SEALED: "sealed", messages.VolumeState_RETIRING: "retiring",
+}
+
+func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
+	row := w.GetRow()
+	a := api.Worker{
+		WorkerID: w.Node, Address: row.GetAddress(), State: messages.StateName(row.GetState()),
+		MissedHeartbeats: int(w.Missed), DiskType: row.GetDiskType(),
+		DC: row.GetDc(), Rack: row.GetRack(), Host: row.GetHost(), Volumes: int(w.VolumeCount), Role: w.Role,
+		Draining: w.Draining || row.GetDraining(), Version: row.GetVersion(),
+		WorkerReport: newWorkerReport(w.Capacity),
+	}
+	if url := row.GetHttp(); url != "" {
+		a.HTTPAddress = &url
+	}
+	a.SilentSince = render.OptionalTimestamp(silentSince(w))
+	a.LastHeartbeatAt = render.OptionalTimestamp(w.LastHeartbeatUnixMs)
+	if c := w.Capacity; c != nil {
+		if c.IoLoadKnown {
+			a.IOLoad = &c.IoLoad
+		}
+		if c.Failing != "" {
+			a.DiskError = &c.Failing
+		}
+	}
+	if w.Role != roleUnknown {
+		a.LagBytes, a.LagMs = new(int64(w.LagBytes)), &w.LagMs
+	}
+	if w.LatencyMs > 0 {
+		a.LatencyMs = &w.LatencyMs
+	}
+	if w.CandidateRank >= 0 {
+		a.CandidateRank = new(int(w.CandidateRank))
+	}
+	if !whole {
+		return a
+	}
+	for _, v := range w.Volumes {
+		out := api.WorkerVolume{
+			VolumeID: v.Id, Tier: int(v.Tier), State: volumeStates[v.State], LiveBytes: v.LiveBytes,
+			TotalBytes: int64(max(v.CommittedEnd, v.SealedEnd)),
+		}
+		for i, m := range v.Members {
+			if m.Node == w.Node {
+				out.Primary, out.Verified = i == 0, m.Verified
+			}
+		}
+		a.VolumeList = append(a.VolumeList, out)
+	}
+	for _, t := range row.GetTransitions() {
+		a.Transitions = append(a.Transitions, api.WorkerTransition{
+			From: messages.StateName(t.From), To: messages.StateName(t.To), MissedHeartbeats: int(t.Missed),
+			Cause: t.Cause, At: render.Timestamp(t.AtUnixMs),
+		})
+	}
+	return a
+}
+
+// silentSince returns the time of the last heartbeat of a worker that is not healthy or, if this master has received
+// none, when it ceased to be healthy. It is 0 for healthy workers, and if neither is known.
+func silentSince(w *messages.WorkerInfo) int64 {
+	row := w.GetRow()
+	switch {
+	case row.GetState() < messages.WorkerState_DEGRADED || row.GetState() == messages.WorkerState_LEFT:
+		return 0
+	case w.LastHeartbeatUnixMs != 0:
+		return w.LastHeartbeatUnixMs
+	}
+	for _, t := range slices.Backward(row.GetTransitions()) {
+		if t.From == messages.WorkerState_HEALTHY {
+			return t.AtUnixMs
+		}
+	}
+	return 0
+}
+
+// ListWorkers answers GET /cluster/workers.
+func ListWorkers(c *request.Call) error {
+	reply, err := workers(c, "")
+	if err != nil {
+		return err
+	}
+	out := api.WorkerList{Workers: []api.Worker{}, Unchecked: reply.Unchecked}
+	for _, w := range reply.Workers {
+		out.Workers = append(out.Workers, newWorker(w, false))
+	}
+	return c.AnswerValue(out)
+}
+
+// workerID is the segment of the path that names a worker.
+func workerID(c *request.Call) (string, error) {
+	text, _ := c.HTTP.UserValue("id").(string)
+	id, err := url.PathUnescape(text)
+	if err != nil || id == "" || len(id) > 128 {
+		return "", parse.BadTarget("the worker id %q is not valid; /cluster/workers lists them", parse.Clip(text))
+	}
+	return id, nil
+}
+
+// ShowWorker answers GET /cluster/workers/{id}.
+func ShowWorker(c *request.Call) error {
+	id, err := workerID(c)
+	if err != nil {
+		return err
+	}
+	reply, err := workers(c, id)
+	if err != nil {
+		return err
+	}
+	if len(reply.Workers) != 1 {
+		return model.Errorf(model.CodeNotFound, "show worker", "there is no worker %q", parse.Clip(id))
+	}
+	a := newWorker(reply.Workers[0], true)
+	a.Unchecked = reply.Unchecked
+	return c.AnswerValue(a)
+}
+
+// RemoveWorker answers DELETE /cluster/workers/{id}?force=true: 204.
+func RemoveWorker(c *request.Call) error {
+	id, err := workerID(c)
+	if err != nil {
+		return err
+	}
+	force := c.Params["force"]
+	if force != "" && force != "true" && force != "false" {
+		return model.Errorf(model.CodeInvalidArgument, "remove worker",
+			"force must be true or false, not %q", parse.Clip(force))
+	}
+	if _, err := request.Operate[*messages.RemoveNodeReply](c,
+		&messages.RemoveNode{Node: id, Forced: force == "true"}); err != nil {
+		return err
+	}
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
+}
+
+// ShowMaster answers GET /cluster/master.
+func ShowMaster(c *request.Call) error {
+	m, err := lookUp[*messages.DescribeMasterReply](c, &messages.DescribeMaster{})
+	if err != nil {
+		return err
+	}
+	out := api.Master{
+		WorkerID: m.Node, Address: m.Address, Epoch: epochOf(m.EpochGeneration, m.EpochTerm),
+		Since: render.OptionalTimestamp(m.SinceUnixMs), Promoted: m.Promoted,
+		Candidates: []api.Candidate{},
+	}
+	for _, k := range m.Candidates {
+		out.Candidates = append(out.Candidates, api.Candidate{
+			WorkerID: k.Node, Rank: int(k.Rank), Score: k.Score, Terms: k.Terms, Refusal: k.Refusal,
+		})
+	}
+	return c.AnswerValue(out)
+}
+
+func epochOf(generation, term uint64) string {
+	return model.Epoch{Generation: generation, Term: term}.String()
+}
+
+// Promote answers POST /cluster/master/promote {"worker_id"}.
+func Promote(c *request.Call) error {
+	obj, err := c.ReadObject("worker_id")
+	if err != nil {
+		return err
+	}
+	id, err := obj.Text("worker_id")
+	if err != nil {
+		return err
+	}
+	if id == "" || len(id) > 128 {
+		return parse.BadJSON("the field \"worker_id\" must name a worker; /cluster/workers lists them")
+	}
+	m, err := request.Operate[*messages.PromoteWorkerReply](c, &messages.PromoteWorker{Node: id})
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(api.Promotion{
+		WorkerID: m.Node, Epoch: epochOf(m.EpochGeneration, m.EpochTerm), Already: m.Already,
+	})
+}
+
+// ReleaseBrake answers POST /cluster/storm-brake/release: 204.
+func ReleaseBrake(c *request.Call) error {
+	if _, err := request.Operate[*messages.ReleaseBrakeReply](c, &messages.ReleaseBrake{}); err != nil {
+		return err
+	}
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
+}
+
+// newWorkerReport returns what the API shows of a report; nil: there is none.
+func newWorkerReport(m *messages.CapacityReport) (r api.WorkerReport) {
+	if m == nil {
+		return r
+	}
+	r.TotalBytes = new(int64(m.TotalBytes))
+	r.UsedBytes = new(int64(m.UsedBytes))
+	r.FreeBytes = new(int64(m.WritableBytes))
+	return r
+}

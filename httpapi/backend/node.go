@@ -1,0 +1,41 @@
+package backend
+
+import (
+	"context"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/messages"
+)
+
+// Tokens identifies the caller by the secret of a token. Its errors are unauthenticated. It does not keep the secret.
+type Tokens interface {
+	Identify(secret string, now time.Time) (*model.Principal, error)
+}
+
+// Links is what httpapi needs for links between clusters. Package actors/links describes the methods.
+type Links interface {
+	Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error)
+	Add(ctx context.Context, asked *messages.LinkRow) (*messages.LinkStatus, error)
+	Remove(ctx context.Context, name string) (both bool, err error)
+	Status(ctx context.Context, name string) (*messages.LinkStatus, error)
+	List(ctx context.Context) ([]*messages.LinkStatus, error)
+	Configure(ctx context.Context, name string, edit func(*messages.LinkSettings)) (*messages.LinkStatus, error)
+	Redial(ctx context.Context, name string, edit func(*messages.LinkDial)) error
+	Switch(ctx context.Context, name string) (*messages.LinkStatus, error)
+	Promote(ctx context.Context, name string) (*messages.LinkStatus, error)
+	Held(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error)
+	Conflicts(ctx context.Context, name, after string, limit uint32) (*messages.ListReply, error)
+	Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error)
+}
+
+// Node is the life cycle of this node.
+type Node interface {
+	// ReadsAlone reports whether the node answers reads while there is no master.
+	ReadsAlone() bool
+	// Started reports whether the node has caught up since its start, and if not, what it waits for.
+	Started(ctx context.Context) (ok bool, reason string)
+	// Init founds a cluster of the nodes of --join, unless there is one.
+	Init(ctx context.Context) (api.Founding, error)
+}

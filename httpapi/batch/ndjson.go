@@ -1,0 +1,93 @@
+package batch
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"io"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+)
+
+// maxLineBytes fits the largest item, even with a fully escaped path.
+const maxLineBytes = model.MaxExtentBytes/3*4 + 4 + 6*model.MaxPathBytes + 256
+
+// ndjsonDecoder reads one JSON object a line: {"path","data_base64","tier"?}. An invalid line is a bad item, and
+// decoding continues. Empty lines are skipped.
+type ndjsonDecoder struct {
+	in    *bufio.Reader
+	batch batchRequest
+	line  growing
+}
+
+func (d *ndjsonDecoder) next() (*model.BatchItem, error) {
+	for {
+		tooLong, err := d.readLine()
+		switch {
+		case err != nil && !(errors.Is(err, io.EOF) && len(d.line.data) > 0):
+			return nil, err
+		case tooLong:
+			return &model.BatchItem{Err: errItemTooLarge(int64(len(d.line.data)))}, nil
+		case len(bytes.TrimSpace(d.line.data)) > 0:
+			return d.decode(d.line.data), nil
+		}
+	}
+}
+
+// readLine reads up to the next line feed. It truncates a line that is too long.
+func (d *ndjsonDecoder) readLine() (tooLong bool, err error) {
+	d.line.data = d.line.data[:0]
+	for {
+		piece, err := d.in.ReadSlice('\n')
+		if len(d.line.data)+len(piece) > maxLineBytes {
+			tooLong = true
+		} else if !tooLong {
+			if err := d.line.room(len(piece)); err != nil {
+				return false, err
+			}
+			d.line.data = append(d.line.data, piece...)
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return tooLong, err
+		}
+	}
+}
+
+func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
+	obj, err := parse.DecodeObject(line, "path", "data_base64", "tier")
+	path, e := obj.Text("path")
+	if err == nil {
+		err = e
+	}
+	var tier model.Tier
+	if _, asked := obj["tier"].(json.Number); err == nil && (asked || obj["tier"] != nil) {
+		tier, err = obj.Tier("tier")
+	}
+	data, e := obj.Text("data_base64")
+	if err == nil {
+		err = e
+	}
+	if _, there := obj["data_base64"].(string); err == nil && !there {
+		err = parse.BadJSON("the field %q is missing; an empty file has \"\"", "data_base64")
+	}
+	if err != nil {
+		return &model.BatchItem{Path: parse.Clip(path), Err: err}
+	}
+	// Decode twice: first to validate, then as a stream. This avoids holding the decoded content.
+	size, err := io.Copy(io.Discard, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
+	switch {
+	case err != nil:
+		return &model.BatchItem{
+			Path: parse.Clip(path),
+			Err: parse.BadJSON("the field %q is not base64 (RFC 4648 section 4, with padding): %s", "data_base64",
+				err),
+		}
+	case size > model.MaxExtentBytes:
+		return &model.BatchItem{Path: parse.Clip(path), Err: errItemTooLarge(size)}
+	}
+	return d.batch.item(path, tier, size, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
+}

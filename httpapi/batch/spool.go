@@ -1,0 +1,148 @@
+package batch
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/klauspost/compress/zstd"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
+	"tiercel/internal/credit"
+)
+
+const (
+	// spoolMemory is how much of a long answer stays in memory; the rest goes into a file, whose compression takes more
+	// memory than this. It holds the answer to a thousand files.
+	spoolMemory = 640 << 10
+	// spoolCoding is about the memory needed to compress that file and to read it.
+	spoolCoding = 2 << 20
+)
+
+// spool holds an answer that grows while its request is still being read: many clients read
+// nothing before they have sent everything. It begins in memory and goes on in a compressed file
+// without a name, which is gone with the process.
+type spool struct {
+	dir     string
+	memory  request.Share
+	disk    request.Share
+	start   growing
+	file    *os.File
+	encoder *zstd.Encoder
+	decoder *zstd.Decoder
+	inFile  int64 // bytes, before compression
+	lost    error // why the file is of no use; what it held is lost
+}
+
+func newSpool(c *request.Call, part credit.Part) *spool {
+	sp := &spool{dir: c.Env.Config.SpoolDir, memory: c.Share(part), disk: c.Share(part)}
+	sp.disk.Of = c.Env.Spooled
+	sp.start.memory = &sp.memory
+	return sp
+}
+
+// add appends p. It returns an error if that or anything before could not be kept.
+func (s *spool) add(p []byte) error {
+	if s.lost != nil {
+		return s.lost
+	}
+	if s.file == nil && len(s.start.data)+len(p) <= spoolMemory && s.start.room(len(p)) == nil {
+		s.start.data = append(s.start.data, p...)
+		return nil
+	}
+	if s.file == nil {
+		s.fail(s.open())
+	}
+	if s.lost == nil {
+		_, err := s.encoder.Write(p)
+		s.fail(err)
+		s.inFile += int64(len(p))
+	}
+	return s.lost
+}
+
+func (s *spool) open() error {
+	if err := s.memory.Take(spoolCoding); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(s.dir, "answer-*")
+	if err != nil {
+		return err
+	}
+	s.file = f
+	if err := os.Remove(f.Name()); err != nil {
+		return err
+	}
+	s.encoder, err = zstd.NewWriter(countedFile{f, &s.disk}, zstd.WithEncoderLevel(zstd.SpeedFastest),
+		zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(128<<10))
+	return err
+}
+
+// countedFile counts what is written to a file.
+type countedFile struct {
+	*os.File
+	disk *request.Share
+}
+
+func (f countedFile) Write(p []byte) (int, error) {
+	if err := f.disk.Take(int64(len(p))); err != nil {
+		return 0, err
+	}
+	return f.File.Write(p)
+}
+
+func (s *spool) fail(err error) {
+	var coded *model.Error
+	if err == nil || s.lost != nil {
+		return
+	}
+	if s.lost = err; !errors.As(err, &coded) {
+		s.lost = model.Errorf(model.CodeUnavailable, "keep answer",
+			"the answer has become too long for memory, and cannot be kept on disk: %w", err)
+	}
+}
+
+// finish finishes writing. It returns an error if the part in the file is lost.
+func (s *spool) finish() error {
+	if s.file == nil || s.lost != nil {
+		return s.lost
+	}
+	s.fail(s.encoder.Close())
+	if s.lost == nil {
+		_, err := s.file.Seek(0, io.SeekStart)
+		s.fail(err)
+	}
+	if s.lost == nil {
+		var err error
+		s.decoder, err = zstd.NewReader(s.file, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+		s.fail(err)
+	}
+	return s.lost
+}
+
+// empty reports whether nothing was added, or all of it is lost. Call finish first.
+func (s *spool) empty() bool { return len(s.start.data) == 0 && s.decoder == nil }
+
+// reader returns the spooled answer followed by end. Call settle first.
+func (s *spool) reader(end []byte) (r io.Reader, size int64) {
+	size = int64(len(s.start.data) + len(end))
+	if s.decoder == nil {
+		return io.MultiReader(bytes.NewReader(s.start.data), bytes.NewReader(end)), size
+	}
+	return io.MultiReader(bytes.NewReader(s.start.data), s.decoder, bytes.NewReader(end)), size + s.inFile
+}
+
+// close gives everything back.
+func (s *spool) close() {
+	if s.decoder != nil {
+		s.decoder.Close()
+	}
+	if s.file != nil {
+		_ = s.file.Close() // the file is unlinked, so this frees it
+	}
+	s.start.data, s.file, s.encoder, s.decoder = nil, nil, nil, nil
+	s.memory.Close()
+	s.disk.Close()
+}

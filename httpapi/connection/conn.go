@@ -1,0 +1,275 @@
+package connection
+
+import (
+	"errors"
+	"io"
+	"math"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/meters"
+)
+
+// Conn is the connection of one client, with time limits beside those of fasthttp, which
+// bounds idle time and the wait for a header. A body, or a response, may take as long as
+// needed, with pauses of up to StallTimeout:
+//
+//	idle ──first byte──▶ header ──handler──▶ body ──handler returns──▶ response ─▶ idle
+//	   IdleTimeout         HeaderTimeout       patience                  patience
+//
+// While requests or memory are short (crowded), and in any anonymous request, a client that pauses for
+// CrowdedStallTimeout is cut off; a client that had paused for that long before they became short
+// is cut off about shortageCheck later. So is a client below MinBytesPerSecond on average once the
+// time spent waiting for it exceeds RateGrace. Time in which the server neither reads nor writes
+// (a queued write, a slow disk) does not count against it.
+//
+// Read and Write are called by one goroutine at a time each; Close by any.
+type Conn struct {
+	net.Conn
+	owner  *Listener
+	source Source
+
+	Session admission.Session
+	known   bool // it has authenticated; used by the goroutine of its requests
+
+	pacing      bool  // a body is being read: our deadlines hold
+	Taken       int64 // bytes of that body that have come out of its framing
+	armed       bool  // the read deadline is ours
+	Ended       bool  // the client sends no more; read by the goroutine that reads
+	in, out     transfer
+	discarded   atomic.Int64  // bytes of bodies that no handler read
+	discardDone chan struct{} // closed when DiscardInBackground is done; nil if it was not called
+	sawBytes    atomic.Bool
+	Linger      atomic.Bool // the client may still be sending: see Close
+	once        sync.Once
+	closeErr    error
+
+	Meter meters.Meter
+}
+
+// transfer measures one direction of one request.
+type transfer struct {
+	deadline time.Time // that is armed, zero: none of ours
+	waited   time.Duration
+	bytes    int64
+	held     int // size of the send queue if the client has read nothing since deadline was set
+}
+
+// shortageCheck is how often a client that has paused for CrowdedStallTimeout is judged again, because memory or
+// connections may have become short meanwhile.
+const shortageCheck = time.Second
+
+// noProgress is what queued returns if it is not known: as if the client had taken nothing.
+const noProgress = math.MaxInt
+
+// errTooSlow is the error of a client that stayed below the minimum rate. As a net.Error it is a timeout.
+var errTooSlow error = slowError{}
+
+type slowError struct{}
+
+func (slowError) Error() string   { return "the client is slower than the minimum rate" }
+func (slowError) Timeout() bool   { return true }
+func (slowError) Temporary() bool { return false }
+
+// BeginBody takes the read deadline over for the body of a request.
+func (c *Conn) BeginBody() { c.pacing, c.in, c.Taken = true, transfer{}, 0 }
+
+// Limits of what a body may cost on the wire: chunks of one byte take six.
+const (
+	framingBytes    = 256 << 10
+	framingPerTaken = 8
+)
+
+// errFraming is the error of a body that is nearly all framing, such as endless chunk extensions.
+var errFraming = errors.New("the framing of the body is many times its content")
+
+// EndBody returns the read deadline to fasthttp. The rest of the body gets only a short time, because fasthttp drains
+// it before the next request.
+func (c *Conn) EndBody() {
+	c.pacing = false
+	if c.armed {
+		c.armed = false
+		// An error here is one that the next read returns, too.
+		_ = c.Conn.SetReadDeadline(time.Now().Add(c.owner.limits.LingerTimeout))
+	}
+}
+
+// BeginResponse starts the measure of what is written.
+func (c *Conn) BeginResponse() { c.out.waited, c.out.bytes = 0, 0 }
+
+func (c *Conn) Read(p []byte) (int, error) {
+	if !c.pacing {
+		n, err := c.Conn.Read(p)
+		c.received(n, err)
+		return n, err
+	}
+	silent := time.Now() // since then the client has sent nothing
+	wait := c.owner.limits.CrowdedStallTimeout
+	for {
+		if err := c.Session.Revoked(); err != nil {
+			return 0, err
+		}
+		start := time.Now()
+		if err := c.in.arm(start, wait, c.Conn.SetReadDeadline); err != nil {
+			return 0, err
+		}
+		c.armed = true
+		n, err := c.Conn.Read(p)
+		c.received(n, err)
+		// Bytes of this read are not parsed yet, and may be a large piece.
+		framing := c.in.bytes-c.Taken > framingBytes+framingPerTaken*c.Taken
+		c.in.add(n, time.Since(start))
+		switch {
+		case n == 0 && errors.Is(err, os.ErrDeadlineExceeded) && c.owner.waitsFor(c, time.Since(silent)):
+			c.in.deadline, wait = time.Time{}, min(wait, shortageCheck)
+			continue
+		case err != nil:
+		case framing:
+			err = errFraming
+		case c.owner.tooSlow(c, &c.in):
+			err = errTooSlow
+		}
+		return n, err
+	}
+}
+
+func (c *Conn) Write(p []byte) (int, error) {
+	written := 0
+	silent := time.Now() // since then the client has taken nothing
+	wait := c.owner.limits.CrowdedStallTimeout
+	for {
+		start, discarded := time.Now(), c.discarded.Load()
+		if c.out.deadline.Sub(start) < wait {
+			c.out.held = queued(c.Conn)
+		}
+		if err := c.out.arm(start, wait, c.Conn.SetWriteDeadline); err != nil {
+			return written, err
+		}
+		n, err := c.Conn.Write(p[written:])
+		written += n
+		c.out.add(n, time.Since(start))
+		c.out.held += n
+		c.owner.sent(n)
+		c.Meter.Sent(n)
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || c.owner.tooSlow(c, &c.out) {
+			return written, err
+		}
+		// The client has made progress if any bytes were written, the send queue has shrunk, or it is still sending its
+		// request.
+		if n > 0 || queued(c.Conn) < c.out.held || c.discarded.Load() > discarded {
+			silent, wait = time.Now(), c.owner.limits.CrowdedStallTimeout
+		} else if !c.owner.waitsFor(c, time.Since(silent)) {
+			return written, err
+		} else {
+			wait = min(wait, shortageCheck)
+		}
+		c.out.deadline = time.Time{}
+	}
+}
+
+func (c *Conn) received(n int, err error) {
+	c.Ended = c.Ended || err == io.EOF
+	if n > 0 {
+		if !c.sawBytes.Load() {
+			c.sawBytes.Store(true)
+		}
+		c.owner.received(n)
+		c.Meter.Received(n)
+	}
+}
+
+// Close closes the connection. If the client may still be sending, closing at once would
+// make its kernel drop our answer together with the connection. So our side ends first, and
+// what the client sends is read and dropped until it ends its own, within bounds.
+func (c *Conn) Close() error {
+	c.once.Do(func() {
+		if c.Linger.Load() {
+			c.lingerOn(lingerTime)
+		}
+		c.closeErr = c.Conn.Close()
+		c.Session.Close()
+		c.owner.release(c)
+	})
+	return c.closeErr
+}
+
+// Limits on the data that is read and dropped so that an answer arrives. A client that sends more than that before it
+// reads may lose the answer.
+const (
+	lingerBytes = 16 << 30
+	lingerTime  = 10 * time.Minute
+	lingerCheck = time.Second // how often it is checked for a shutdown meanwhile
+)
+
+func (c *Conn) lingerOn(longest time.Duration) {
+	half, ok := c.Conn.(interface{ CloseWrite() error })
+	if !ok || half.CloseWrite() != nil {
+		return
+	}
+	if c.discardDone != nil {
+		<-c.discardDone
+		return
+	}
+	c.discard(longest)
+}
+
+// DiscardInBackground drops what the client still sends while a long answer is written: a client
+// that reads only once it has sent everything would otherwise wait for us, and we for it.
+// Nobody may read from the connection afterwards.
+func (c *Conn) DiscardInBackground() {
+	c.discardDone = make(chan struct{})
+	c.Linger.Store(true)
+	go func() {
+		defer close(c.discardDone)
+		c.discard(lingerTime)
+	}()
+}
+
+var discards = sync.Pool{New: func() any { return new([64 << 10]byte) }}
+
+// discard reads and drops until the client ends its side, has sent nothing for
+// LingerTimeout, or has used up the bounds. A shutdown leaves it a moment.
+func (c *Conn) discard(longest time.Duration) {
+	buf := discards.Get().(*[64 << 10]byte)
+	defer discards.Put(buf)
+	began := time.Now()
+	for seenAt := began; c.discarded.Load() < lingerBytes; {
+		if c.owner.closed() {
+			longest = min(longest, lingerCheck)
+		}
+		now := time.Now()
+		wait := min(c.owner.limits.LingerTimeout-now.Sub(seenAt), longest-now.Sub(began), lingerCheck)
+		if wait <= 0 || c.Conn.SetReadDeadline(now.Add(wait)) != nil {
+			return
+		}
+		n, err := c.Conn.Read(buf[:])
+		if n > 0 {
+			seenAt = time.Now()
+			c.discarded.Add(int64(n))
+			c.owner.received(n)
+			c.Meter.Received(n)
+		}
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+	}
+}
+
+// arm makes sure that the armed deadline is at least stall away. It is set to an
+// eighth more, so that a steady transfer rarely sets it.
+func (t *transfer) arm(now time.Time, stall time.Duration, set func(time.Time) error) error {
+	if t.deadline.Sub(now) >= stall {
+		return nil
+	}
+	t.deadline = now.Add(stall + stall/8)
+	return set(t.deadline)
+}
+
+func (t *transfer) add(n int, waited time.Duration) {
+	t.bytes += int64(n)
+	t.waited += waited
+}

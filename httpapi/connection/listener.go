@@ -1,0 +1,304 @@
+package connection
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/meters"
+)
+
+// Listener enforces the limits on connections. At a limit it evicts a connection that is not in use. If
+// there is none, the new connection gets a normal API error.
+type Listener struct {
+	net.Listener
+	limits *backend.Config
+	met    *meters.Metrics
+	refuse func() []byte // a whole HTTP response
+
+	refusing chan struct{} // bounds the refusals being sent
+	done     chan struct{}
+	closing  sync.Once
+	closeErr error
+
+	mu      sync.Mutex
+	open    connSet
+	unknown map[Source]connSet // the connections that have never authenticated
+	Opened  atomic.Int64
+}
+
+type connSet map[*Conn]struct{}
+
+// Source is what connections are counted by: an IPv4 address, an IPv6 /64, or
+// nothing for a connection without either.
+type Source struct{ Addr netip.Addr }
+
+// NewListener wraps ln. refuse returns the whole response for a connection beyond the limits.
+func NewListener(ln net.Listener, limits *backend.Config, met *meters.Metrics, refuse func() []byte) *Listener {
+	return &Listener{
+		Listener: ln, limits: limits, met: met, refuse: refuse,
+		refusing: make(chan struct{}, min(max(limits.MaxConnections/4, 8), 256)), done: make(chan struct{}),
+		open: make(connSet), unknown: make(map[Source]connSet),
+	}
+}
+
+// Accept returns the next connection within the limits. A passing shortage of
+// file descriptors or memory is waited out: it must not end the server.
+func (l *Listener) Accept() (net.Conn, error) {
+	pause := 5 * time.Millisecond
+	for {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			if !passes(err) {
+				return nil, err
+			}
+			select {
+			case <-time.After(pause):
+			case <-l.done:
+			}
+			pause = min(2*pause, time.Second)
+			continue
+		}
+		if admitted := l.Admit(c); admitted != nil {
+			return admitted, nil
+		}
+		l.refuseConn(c)
+	}
+}
+
+// passes reports whether an Accept error is temporary.
+func passes(err error) bool {
+	for _, e := range []syscall.Errno{
+		syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EINTR,
+	} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// Admit registers c. It returns nil if there is no room for it.
+func (l *Listener) Admit(c net.Conn) *Conn {
+	key, now := SourceOf(c.RemoteAddr()), time.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.unknown[key]) >= l.limits.MaxConnectionsPerIP {
+		l.evict(l.unknown[key], now)
+	}
+	if len(l.open) >= l.limits.MaxConnections && !l.evict(l.open, now) {
+		return nil
+	}
+	wrapped := &Conn{Conn: c, owner: l, source: key}
+	wrapped.Session.Open(now)
+	l.open[wrapped] = struct{}{}
+	l.Opened.Add(1)
+	if key.Addr.IsValid() {
+		if l.unknown[key] == nil {
+			l.unknown[key] = make(connSet)
+		}
+		l.unknown[key][wrapped] = struct{}{}
+	}
+	return wrapped
+}
+
+// evictionSample is how many evictable connections are compared. It bounds the cost of a flood of connections.
+const evictionSample = 64
+
+// evict closes the least useful connection in a random sample of among. It returns false if all are busy.
+func (l *Listener) evict(among connSet, now time.Time) bool {
+	var victim *Conn
+	worst, seen := admission.Standing{Busy: true}, 0
+	for c := range among {
+		standing := c.Session.Standing(now)
+		if standing.Before(worst) {
+			victim, worst = c, standing
+		}
+		if !standing.Busy {
+			if seen++; seen == evictionSample {
+				break
+			}
+		}
+	}
+	if victim == nil {
+		return false
+	}
+	l.remove(victim)
+	l.met.EvictedConnections.Inc()
+	_ = victim.Conn.Close() // its own goroutine meets the error
+	return true
+}
+
+// Authenticated takes c out of the limit of its address. Tenants behind one proxy share that address.
+func (c *Conn) Authenticated() {
+	if c.known {
+		return
+	}
+	c.known = true
+	c.owner.mu.Lock()
+	defer c.owner.mu.Unlock()
+	c.owner.removeUnknown(c)
+}
+
+// refuseConn sends a refusal and closes c, without holding up Accept.
+func (l *Listener) refuseConn(c net.Conn) {
+	l.met.RefusedConnections.WithLabelValues("total").Inc()
+	select {
+	case l.refusing <- struct{}{}:
+	default:
+		_ = c.Close() // too many refusals are under way
+		return
+	}
+	go func() {
+		defer func() { <-l.refusing }()
+		stray := &Conn{Conn: c, owner: l}
+		to := c
+		if l.limits.TLS != nil {
+			to = tls.Server(c, l.limits.TLS)
+		}
+		// Set the read deadline, too: TLS waits for the client's hello.
+		if c.SetDeadline(time.Now().Add(l.limits.LingerTimeout)) == nil {
+			if _, err := to.Write(l.refuse()); err == nil {
+				stray.lingerOn(l.limits.LingerTimeout)
+			}
+		}
+		_ = stray.Close()
+	}()
+}
+
+// release unregisters a closed connection, if it was registered.
+func (l *Listener) release(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.remove(c)
+}
+
+func (l *Listener) remove(c *Conn) {
+	delete(l.open, c)
+	l.Opened.Store(int64(len(l.open)))
+	l.removeUnknown(c)
+}
+
+func (l *Listener) removeUnknown(c *Conn) {
+	if delete(l.unknown[c.source], c); len(l.unknown[c.source]) == 0 {
+		delete(l.unknown, c.source)
+	}
+}
+
+// conns returns the open connections.
+func (l *Listener) conns() []*Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.open))
+}
+
+// Close stops accepting; open connections go on. Closing again changes nothing.
+func (l *Listener) Close() error {
+	l.closing.Do(func() {
+		close(l.done)
+		l.closeErr = l.Listener.Close()
+	})
+	return l.closeErr
+}
+
+// CloseConns closes the open connections: all of them, or those that have never
+// sent a byte.
+func (l *Listener) CloseConns(all bool) {
+	for _, c := range l.conns() {
+		if !all && c.sawBytes.Load() {
+			continue
+		}
+		if all {
+			_ = c.Conn.Close() // also ends a Close that lingers
+		}
+		_ = c.Close() // its own goroutine meets the error
+	}
+}
+
+// closed reports whether the server shuts down.
+func (l *Listener) closed() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func (l *Listener) received(n int) { l.met.BytesIn.Add(float64(n)) }
+func (l *Listener) sent(n int)     { l.met.BytesOut.Add(float64(n)) }
+
+// waitsFor reports whether to keep waiting for a client that has stalled within a body or a response.
+func (l *Listener) waitsFor(c *Conn, silent time.Duration) bool {
+	return silent < l.limits.StallTimeout && !(silent >= l.limits.CrowdedStallTimeout && l.crowded(c))
+}
+
+// tooSlow reports whether a transfer is below the minimum rate after RateGrace, while the server is crowded.
+func (l *Listener) tooSlow(c *Conn, t *transfer) bool {
+	return t.waited > l.limits.RateGrace &&
+		float64(t.bytes) < t.waited.Seconds()*float64(l.limits.MinBytesPerSecond) && l.crowded(c)
+}
+
+// crowded reports whether the short timeouts apply to c: its request is anonymous, or resources are short.
+func (l *Listener) crowded(c *Conn) bool {
+	claim, _ := c.Session.Claim()
+	return claim.Class == admission.Anonymous || l.limits.Crowded()
+}
+
+// SourceOf returns the Source of a remote address.
+func SourceOf(a net.Addr) Source {
+	tcp, ok := a.(*net.TCPAddr)
+	if !ok {
+		return Source{}
+	}
+	addr := tcp.AddrPort().Addr().Unmap().WithZone("")
+	if addr.Is6() {
+		if prefix, err := addr.Prefix(64); err == nil {
+			addr = prefix.Addr()
+		}
+	}
+	return Source{addr}
+}
+
+// Of unwraps c to our Conn, or returns nil.
+func Of(c net.Conn) *Conn {
+	if secret, ok := c.(*tlsConn); ok {
+		c = secret.NetConn()
+	}
+	own, _ := c.(*Conn)
+	return own
+}
+
+// Recheck stops the requests whose credentials are no longer valid, every RecheckInterval until ctx ends.
+func (l *Listener) Recheck(ctx context.Context) {
+	tick := time.NewTicker(l.limits.RecheckInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		now := time.Now()
+		for _, c := range l.conns() {
+			// The connection's own goroutine meets any error of these calls.
+			switch c.Session.Recheck(now) {
+			case admission.Interrupt:
+				l.met.RefusedRequests.WithLabelValues("revoked").Inc()
+				_ = c.Conn.SetReadDeadline(now)
+			case admission.Disconnect:
+				_ = c.Conn.Close()
+			}
+		}
+	}
+}

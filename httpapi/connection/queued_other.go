@@ -1,0 +1,6 @@
+//go:build !linux
+
+package connection
+
+// queued is known only on Linux. Elsewhere, only written bytes count as progress.
+func queued(net.Conn) int { return noProgress }

@@ -1,0 +1,75 @@
+package connection
+
+import (
+	"crypto/tls"
+	"errors"
+	"net"
+	"time"
+
+	"tiercel/cluster/model"
+)
+
+// tlsListener runs TLS on top of our connections, so that timeouts count bytes on the wire. A slow client then stays
+// connected while a TLS record makes progress.
+type tlsListener struct {
+	*Listener
+	reject func(*model.Error) []byte // a whole HTTP response
+}
+
+// Secured returns l, with TLS on top if it is configured. reject makes the response for a client without TLS.
+func (l *Listener) Secured(reject func(*model.Error) []byte) net.Listener {
+	if l.limits.TLS == nil {
+		return l
+	}
+	return &tlsListener{l, reject}
+}
+
+// Accept implements net.Listener.
+func (l *tlsListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return &tlsConn{Conn: tls.Server(c, l.limits.TLS), owner: l}, nil
+}
+
+// tlsConn is a connection that speaks TLS.
+type tlsConn struct {
+	*tls.Conn
+	owner      *tlsListener
+	gotRequest bool // the client has sent something above TLS; read by the goroutine that reads
+}
+
+// Read implements net.Conn.
+func (c *tlsConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.gotRequest = c.gotRequest || n > 0
+	return n, err
+}
+
+// Handshake is called by fasthttp before it reads. A client that speaks plain HTTP gets an answer in plain HTTP that
+// says so. Any other connection without TLS is closed.
+func (c *tlsConn) Handshake() error {
+	err := c.Conn.Handshake()
+	var header tls.RecordHeaderError
+	if !errors.As(err, &header) || header.Conn == nil || !beginsHTTP(header.RecordHeader) {
+		return err
+	}
+	e := model.Errorf(model.CodeInvalidArgument, "begin TLS", "this server speaks TLS; use https://")
+	if header.Conn.SetWriteDeadline(time.Now().Add(c.owner.limits.LingerTimeout)) == nil {
+		_, _ = header.Conn.Write(c.owner.reject(e)) // the connection is closed in any case
+	}
+	if own := Of(c); own != nil {
+		own.Linger.Store(true)
+	}
+	return err
+}
+
+// beginsHTTP recognises the first bytes of a request.
+func beginsHTTP(start [5]byte) bool {
+	switch string(start[:]) {
+	case "GET /", "PUT /", "HEAD ", "POST ", "DELET", "OPTIO", "PATCH":
+		return true
+	}
+	return false
+}

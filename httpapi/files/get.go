@@ -1,0 +1,184 @@
+package files
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// SmallFileBytes is the size of the largest file that is read into the response's own buffer, which lives as long as
+// its connection.
+const SmallFileBytes = 16 << 10
+
+// MaxResolves bounds how often a read starts over because its version went away.
+const MaxResolves = 4
+
+// Get answers GET and HEAD /files/{path}: the content, a part of it, or with
+// ?receipt where it is.
+func Get(c *request.Call) error {
+	tenant, path, err := c.FilePath(model.CheckStoredPath)
+	if err != nil {
+		return err
+	}
+	return sendFile(c, tenant, path)
+}
+
+// sendFile answers with a file as the headers and the query ask.
+func sendFile(c *request.Call, tenant, path string) error {
+	cond, err := parseReadConditions(&c.Headers)
+	if err != nil {
+		return err
+	}
+	wantReceipt, err := parse.HasFlag(c.Query, "receipt")
+	if err != nil {
+		return err
+	}
+	version, err := requestedVersion(c.Query)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout)
+	defer cancel()
+	if wantReceipt {
+		return getReceipt(c, ctx, tenant, path, version)
+	}
+	for range MaxResolves {
+		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, version, false)
+		if err != nil {
+			return err
+		}
+		c.SetConsistencyHeader(stat.Unchecked)
+		err = sendVersion(c, ctx, &Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}, &cond)
+		if !errors.Is(err, ErrVersionGone) {
+			return err
+		}
+	}
+	return model.Errorf(model.CodeUnavailable, "get",
+		"the file was replaced %d times while it was read; try again", MaxResolves)
+}
+
+// Stat asks for a row and unwraps the answer.
+func Stat(ctx context.Context, gw backend.Gateway, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
+	stat, err := gw.Stat(ctx, tenant, path, withVolumes)
+	switch {
+	case err != nil:
+		return nil, err
+	case stat.GetError() != nil:
+		return nil, stat.Error.Err("stat")
+	case stat.GetRow() == nil:
+		return nil, model.Errorf(model.CodeNotFound, "stat", "there is no file at this path")
+	}
+	return stat, nil
+}
+
+// getReceipt answers with the receipt as it stands now.
+func getReceipt(c *request.Call, ctx context.Context, tenant, path string, version uint64) error {
+	stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, version, true)
+	if err != nil {
+		return err
+	}
+	r := Receipt{path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
+		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
+	c.Scratch = r.Append(c.Scratch[:0])
+	c.AnswerJSON(fasthttp.StatusOK)
+	c.SetConsistencyHeader(stat.Unchecked)
+	versionHeaders(c, stat.Row)
+	return nil
+}
+
+// sendVersion answers with one version of a file as the conditions and the range
+// ask. Nothing is set before the first piece of content is there.
+func sendVersion(c *request.Call, ctx context.Context, src *Source, cond *readConditions) error {
+	row := src.Row
+	switch cond.evaluate(row) {
+	case failed:
+		return model.Errorf(model.CodePreconditionFailed, "get", "the file is not the version that was asked for")
+	case notModified:
+		c.HTTP.Response.SetStatusCode(fasthttp.StatusNotModified)
+		fileHeaders(c, row, false)
+		return nil
+	}
+	if c.HTTP.IsHead() {
+		fileHeaders(c, row, true)
+		c.HTTP.Response.Header.SetContentLength(int(row.SizeBytes))
+		return nil
+	}
+	var spans []parse.Span
+	if c.Headers.Range != nil && cond.rangeHolds(row) {
+		var err error
+		if spans, err = parse.Range(c.Headers.Range, int64(row.SizeBytes)); err != nil {
+			return err
+		}
+	}
+	if spans == nil && row.SizeBytes <= SmallFileBytes {
+		return sendSmall(c, ctx, src)
+	}
+	return sendStream(c, ctx, src, spans)
+}
+
+// sendSmall reads a whole file into the response's buffer.
+func sendSmall(c *request.Call, ctx context.Context, src *Source) error {
+	resp := &c.HTTP.Response
+	buf := resp.SwapBody(nil)
+	content, err := src.readAll(ctx, buf[:0])
+	if err != nil {
+		resp.SwapBody(buf[:0])
+		return err
+	}
+	resp.SwapBody(content)
+	fileHeaders(c, src.Row, true)
+	return nil
+}
+
+// fileHeaders sets the headers that describe a file. whole adds the checksum of
+// the content, which would mislead beside a part of it.
+func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
+	h := &c.HTTP.Response.Header
+	versionHeaders(c, row)
+	contentType := model.DecodeContentType(row.ContentType)
+	if contentType == "" {
+		contentType = "application/octet-stream"
+	}
+	h.SetContentType(contentType)
+	var buf [64]byte
+	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], LastModified(row)))
+	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
+	h.SetCanonical(headerAcceptRanges, valueBytes)
+	if whole {
+		h.SetCanonical(headerChecksum, parse.AppendChecksum(buf[:0], row.Crc32C))
+	}
+	// The content comes from a client and shares its origin with the dashboard: a browser must neither guess its type
+	// nor run it.
+	h.SetCanonical(HeaderNoSniff, ValueNoSniff)
+	h.SetCanonical(HeaderPolicy, valueSandbox)
+	meta := model.DecodeMeta(row.Meta)
+	for name, value := range meta.User {
+		h.Set("X-Meta-"+name, value)
+	}
+	for i, value := range meta.Headers {
+		if value != "" {
+			h.Set(model.HeaderNames[i], value)
+		}
+	}
+	lockHeaders(row, h)
+}
+
+var (
+	headerLastModified = []byte("Last-Modified")
+	headerTier         = []byte("X-Storage-Tier")
+	headerAcceptRanges = []byte("Accept-Ranges")
+	headerChecksum     = []byte("X-Checksum-Crc32c")
+	HeaderNoSniff      = []byte("X-Content-Type-Options")
+	HeaderPolicy       = []byte("Content-Security-Policy")
+	valueBytes         = []byte("bytes")
+	ValueNoSniff       = []byte("nosniff")
+	valueSandbox       = []byte("sandbox")
+)

@@ -1,0 +1,99 @@
+package files
+
+import (
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// List answers GET /files: one page in byte order.
+func List(c *request.Call) error {
+	req, err := readList(c)
+	if err != nil {
+		return err
+	}
+	reply, err := listPage(c, req)
+	if err != nil {
+		return err
+	}
+	c.Scratch = appendList(c.Scratch[:0], req, reply)
+	c.AnswerJSON(fasthttp.StatusOK)
+	return nil
+}
+
+// listPage returns one page of any listing.
+func listPage(c *request.Call, req *messages.List) (*messages.ListReply, error) {
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	reply, err := parse.ListVisible(ctx, c.Env.Gateway, req)
+	if err != nil {
+		return nil, err
+	}
+	c.SetConsistencyHeader(reply.Unchecked)
+	return reply, nil
+}
+
+// readList returns the request for the page of files that the query asks for.
+func readList(c *request.Call) (*messages.List, error) {
+	req, err := firstPage(c)
+	if err == nil && c.Params["cursor"] != "" {
+		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, req.Prefix, req.Delimiter)
+	}
+	return req, err
+}
+
+// firstPage returns the request for the first page of any listing.
+func firstPage(c *request.Call) (req *messages.List, err error) {
+	req = &messages.List{Prefix: c.Params["prefix"], Delimiter: c.Params["delimiter"]}
+	if req.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return nil, err
+	}
+	if err := model.CheckStoredPrefix(req.Prefix); err != nil {
+		return nil, err
+	}
+	if err := parse.CheckDelimiter(req.Delimiter); err != nil {
+		return nil, err
+	}
+	req.Limit, err = c.Limit(model.MaxListLimit, model.MaxListLimit)
+	return req, err
+}
+
+// appendList appends a page in the form of docs/api.md: files, prefixes, next_cursor
+// (empty at the end).
+func appendList(dst []byte, req *messages.List, reply *messages.ListReply) []byte {
+	dst = append(dst, `{"files":[`...)
+	for i, f := range reply.Files {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = append(dst, `{"path":`...)
+		dst = render.AppendJSONString(dst, f.Path)
+		dst = append(dst, `,"size_bytes":`...)
+		dst = render.AppendJSONUint(dst, f.Row.GetSizeBytes())
+		dst = append(dst, `,"tier":`...)
+		dst = render.AppendJSONUint(dst, uint64(f.Row.GetTier()))
+		dst = append(dst, `,"version":`...)
+		dst = render.AppendJSONUint(dst, f.Row.GetVersion())
+		dst = append(dst, `,"etag":`...)
+		dst = appendETagJSON(dst, f.Row)
+		dst = append(dst, `,"modified_at":`...)
+		dst = render.AppendJSONTime(dst, f.Row.GetModifiedUnixMs())
+		dst = append(dst, '}')
+	}
+	dst = append(dst, `],"prefixes":[`...)
+	for i, p := range reply.Prefixes {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = render.AppendJSONString(dst, p)
+	}
+	dst = append(dst, `],"next_cursor":"`...)
+	if reply.Next != "" {
+		dst = append(dst, parse.EncodeCursor(req.Tenant, req.Prefix, req.Delimiter, reply.Next)...)
+	}
+	return append(dst, "\"}\n"...)
+}

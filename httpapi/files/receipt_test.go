@@ -1,0 +1,63 @@
+package files
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/httpapi/fixtures"
+	"tiercel/messages"
+)
+
+func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
+	sealed := func(tier uint32, verified ...bool) *messages.VolumeRow {
+		v := fixtures.OpenVolume(1, tier, []string{"a", "b", "c"}[:len(verified)]...)
+		v.State = messages.VolumeState_SEALED
+		for i, ok := range verified {
+			v.Members[i].Verified = ok
+		}
+		return v
+	}
+	for _, c := range []struct {
+		name    string
+		volumes []*messages.VolumeRow
+		durable uint32
+		copies  []replica
+	}{
+		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b")}, 2,
+			[]replica{{"a", 1, true, true}, {"b", 1, true, true}}},
+		{"tier 2 open: only the primary is known", []*messages.VolumeRow{fixtures.OpenVolume(1, 2, "a", "b")}, 1,
+			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 3, "a")}, 0,
+			[]replica{{"a", 1, false, true}}},
+		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1,
+			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+		{"two volumes on different workers",
+			[]*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b"), fixtures.OpenVolume(2, 1, "a")}, 1,
+			[]replica{{"a", 2, true, true}, {"b", 1, false, false}}},
+		{"no volume: an empty file", nil, 0, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			copies, durable := replicas(c.volumes)
+			assert.Equal(t, c.copies, copies)
+			assert.Equal(t, c.durable, durable)
+		})
+	}
+	assert.Equal(t, []uint32{4, 3, 1}, []uint32{CopiesWanted(1, 3), CopiesWanted(2, 3), CopiesWanted(3, 3)})
+}
+
+func TestReceipt_SaysThatTheLicenceIsWhyThereAreFewerCopies(t *testing.T) {
+	text := func(licensed, wanted uint32) string {
+		r := Receipt{
+			path: "/a", row: &messages.FileRow{Tier: 1}, wanted: wanted,
+			volumes: []*messages.VolumeRow{
+				{Id: 1, Tier: 1, State: messages.VolumeState_OPEN, LicensedCopies: licensed,
+					Members: []*messages.VolumeMember{{Node: "n-1"}}},
+			},
+		}
+		return string(r.Append(nil))
+	}
+	assert.Contains(t, text(1, 3), `"copies_wanted":3,"copies_durable":1,"limited_by":"license"}`)
+	assert.NotContains(t, text(0, 3), "limited_by")
+	assert.NotContains(t, text(1, 1), "limited_by", "one copy is what the tier wants")
+}

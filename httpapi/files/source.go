@@ -1,0 +1,152 @@
+package files
+
+import (
+	"context"
+	"errors"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// Source reads one version of a file, wherever its extents are moved meanwhile.
+type Source struct {
+	Gateway      backend.Gateway
+	Tenant, Path string
+	Row          *messages.FileRow
+	extents      []*messages.Extent // nil: not resolved yet
+	// Streams is set for a response that is sent in pieces. Its first read pins the content, unless it is the only one.
+	// ranges tells that other ranges follow that of the first read.
+	Streams, ranges bool
+	pin             model.Pin // nil: it has none
+
+	at    int   // the extent that the last read was in
+	start int64 // where its content begins in the file
+}
+
+// ErrVersionGone means that the path has another version now.
+var ErrVersionGone = errors.New("the version was replaced while it was read")
+
+// AlignBytes aligns the pieces of an extent, so that checksum blocks are rarely read twice.
+const AlignBytes = 1 << 20
+
+// Read appends to dst content from offset on: up to limit bytes, not beyond to, and within one extent, so at least one
+// byte. A volume that was dropped by compaction gives not_found; the version is then resolved once more.
+func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
+	if f.extents == nil {
+		if err := f.resolve(ctx); err != nil {
+			return dst, err
+		}
+	}
+	out, err := f.readOnce(ctx, offset, to, limit, dst)
+	if model.CodeOf(err) != model.CodeNotFound {
+		return out, err
+	}
+	stat, err := StatVersion(ctx, f.Gateway, f.Tenant, f.Path, f.Row.VersionID(), false)
+	if model.CodeOf(err) == model.CodeNotFound {
+		return dst, ErrVersionGone
+	}
+	if err != nil {
+		return dst, err
+	}
+	if stat.Row.Version != f.Row.Version {
+		return dst, ErrVersionGone
+	}
+	f.Row = stat.Row
+	if err := f.resolve(ctx); err != nil {
+		return dst, err
+	}
+	if out, err = f.readOnce(ctx, offset, to, limit, dst); model.CodeOf(err) == model.CodeNotFound {
+		return dst, model.Errorf(model.CodeUnavailable, "get", "the volume of the file is not there: %w", err)
+	}
+	return out, err
+}
+
+// resolve finds the extents of the version and checks that they add up.
+func (f *Source) resolve(ctx context.Context) error {
+	extents := f.Row.Extents
+	if f.Row.Manifest != 0 {
+		var err error
+		if extents, err = f.Gateway.Extents(ctx, f.Tenant, f.Path, f.Row); err != nil {
+			if model.CodeOf(err) == model.CodeNotFound {
+				return ErrVersionGone
+			}
+			return err
+		}
+	}
+	var sum uint64
+	for _, e := range extents {
+		sum += e.BodyBytes
+	}
+	if sum != f.Row.SizeBytes {
+		return model.Errorf(model.CodeCorrupt, "get",
+			"the extents of the file hold %d bytes and its row says %d", sum, f.Row.SizeBytes)
+	}
+	f.extents, f.at, f.start = extents, 0, 0
+	return nil
+}
+
+func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []byte) ([]byte, error) {
+	if offset < f.start {
+		f.at, f.start = 0, 0
+	}
+	for f.start+int64(f.extents[f.at].BodyBytes) <= offset {
+		f.start += int64(f.extents[f.at].BodyBytes)
+		f.at++
+	}
+	e := f.extents[f.at]
+	from := offset - f.start
+	end := min(to-f.start, int64(e.BodyBytes), from+limit)
+	if aligned := end / AlignBytes * AlignBytes; aligned > from && end < min(to-f.start, int64(e.BodyBytes)) {
+		end = aligned
+	}
+	if err := f.keep(ctx, end < to-f.start); err != nil {
+		return dst, err
+	}
+	before := len(dst)
+	out, err := f.Gateway.ReadExtent(ctx, e, uint64(from), uint64(end), dst)
+	if err != nil {
+		return dst, err
+	}
+	if got := int64(len(out) - before); got != end-from {
+		return dst, model.Errorf(model.CodeInternal, "get",
+			"an extent read gave %d bytes in place of %d", got, end-from)
+	}
+	return out, nil
+}
+
+// keep pins the content before the first of several reads, and renews the pin for the others.
+func (f *Source) keep(ctx context.Context, more bool) (err error) {
+	if f.pin != nil {
+		f.pin.Renew(ctx)
+	} else if f.Streams && (more || f.ranges) {
+		f.pin, err = f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, f.extents)
+	}
+	return err
+}
+
+// Close ends the pin. The source may be nil.
+func (f *Source) Close(ctx context.Context) {
+	if f != nil && f.pin != nil {
+		f.pin.Release(ctx, 0)
+	}
+}
+
+// readAll appends the whole content to dst.
+func (f *Source) readAll(ctx context.Context, dst []byte) ([]byte, error) {
+	return f.readSpan(ctx, parse.Span{From: 0, To: int64(f.Row.SizeBytes)}, dst)
+}
+
+// readSpan appends a range of the content to dst.
+func (f *Source) readSpan(ctx context.Context, s parse.Span, dst []byte) ([]byte, error) {
+	for offset := s.From; offset < s.To; {
+		out, err := f.Read(ctx, offset, s.To, s.Bytes(), dst)
+		if err != nil {
+			return dst, err
+		}
+		offset += int64(len(out) - len(dst))
+		dst = out
+	}
+	return dst, nil
+}

@@ -1,0 +1,230 @@
+package files
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+)
+
+// Sizes of the pieces of a streamed response.
+const (
+	// PieceBytes is how much content is read, verified and written at a time.
+	PieceBytes = 1 << 20
+	// CrowdedPieceBytes is the same once more than MaxLargePieces responses are
+	// streamed at once: memory must not grow with the number of slow readers.
+	CrowdedPieceBytes = 128 << 10
+	MaxLargePieces    = 64
+)
+
+var (
+	largePieces   = sync.Pool{New: func() any { b := make([]byte, 0, PieceBytes); return &b }}
+	CrowdedPieces = sync.Pool{New: func() any { b := make([]byte, 0, CrowdedPieceBytes); return &b }}
+)
+
+// segment is one part of a streamed response: literal bytes, then content.
+type segment struct {
+	head []byte
+	parse.Span
+}
+
+// stream is the body of a response, made piece by piece as the client takes it.
+// The first piece is read before the header is sent; if a later one fails, the
+// error makes the server cut the connection before the declared length.
+type stream struct {
+	base context.Context // of the request
+
+	s        *request.Env
+	src      Source
+	segments []segment
+	first    []byte // the piece that was read ahead, to be sent after its head
+	buf      *[]byte
+	large    bool
+	ahead    []*fetch // the next pieces of the first segment, in order
+	rest     []byte   // of the chunk that Read is in
+	left     int64    // bytes of the response still to come
+
+	route  *request.Route
+	status int
+	start  time.Time
+	id     string
+}
+
+// sendStream answers with the content, one range of it, or several.
+func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse.Span) error {
+	st := &stream{s: c.Env, src: *src, route: c.Route, start: c.Start, id: string(c.RequestID)}
+	st.base = c.BaseContext()
+	resp := &c.HTTP.Response
+	status, contentType, contentRange := fasthttp.StatusOK, "", ""
+	size := int64(src.Row.SizeBytes)
+	switch len(spans) {
+	case 0:
+		st.segments = []segment{{Span: parse.Span{From: 0, To: size}}}
+	case 1:
+		status, contentRange = fasthttp.StatusPartialContent, rangeOf(spans[0], size)
+		st.segments = []segment{{Span: spans[0]}}
+	default:
+		status = fasthttp.StatusPartialContent
+		st.segments, contentType = layOutParts(spans, model.DecodeContentType(src.Row.ContentType), size)
+	}
+	for _, seg := range st.segments {
+		st.left += int64(len(seg.head)) + seg.Bytes()
+	}
+	st.status, st.src.Streams, st.src.ranges = status, true, len(spans) > 1
+	st.acquire()
+	if err := st.readFirst(ctx); err != nil {
+		st.giveBack()
+		return err
+	}
+	fileHeaders(c, src.Row, status == fasthttp.StatusOK)
+	resp.SetStatusCode(status)
+	if contentType != "" {
+		resp.Header.SetContentType(contentType)
+	}
+	if contentRange != "" {
+		resp.Header.Set("Content-Range", contentRange)
+	}
+	c.Streaming = true
+	resp.SetBodyStream(st, int(st.left))
+	return nil
+}
+
+// acquire takes a buffer, a smaller one when many are in use.
+func (st *stream) acquire() {
+	if st.large = st.s.Streams.Add(1) <= MaxLargePieces; st.large {
+		st.buf = largePieces.Get().(*[]byte)
+	} else {
+		st.buf = CrowdedPieces.Get().(*[]byte)
+	}
+}
+
+// giveBack returns the buffers and ends the pin.
+func (st *stream) giveBack() {
+	for _, f := range st.ahead {
+		endFetch(st.s, f)
+	}
+	st.src.Close(st.base)
+	st.s.Streams.Add(-1)
+	if st.large {
+		largePieces.Put(st.buf)
+	} else {
+		CrowdedPieces.Put(st.buf)
+	}
+	st.buf = nil
+}
+
+// readFirst reads the first piece, while an error can still be answered.
+func (st *stream) readFirst(ctx context.Context) (err error) {
+	s := st.segments[0].Span
+	st.first, err = st.src.Read(ctx, s.From, s.To, int64(cap(*st.buf)), (*st.buf)[:0])
+	return err
+}
+
+// next returns the next chunk to be sent, valid until the next call; io.EOF at the end.
+func (st *stream) next() ([]byte, error) {
+	for len(st.segments) > 0 {
+		seg := &st.segments[0]
+		switch {
+		case len(seg.head) > 0:
+			head := seg.head
+			seg.head = nil
+			return head, nil
+		case len(st.first) > 0:
+			piece := st.first
+			st.first = nil
+			seg.From += int64(len(piece))
+			return piece, nil
+		case seg.From < seg.To:
+			piece, err := st.readPiece(seg.Span)
+			if err != nil {
+				return nil, err
+			}
+			seg.From += int64(len(piece))
+			return piece, nil
+		}
+		st.segments = st.segments[1:]
+	}
+	return nil, io.EOF
+}
+
+// WriteTo sends the rest of the response.
+func (st *stream) WriteTo(w io.Writer) (total int64, err error) {
+	for {
+		chunk, err := st.next()
+		if err == io.EOF {
+			return total, nil
+		}
+		if err != nil {
+			st.s.Config.Logger.Error("response cut", "request_id", st.id, "error", err.Error())
+			return total, err
+		}
+		n, err := w.Write(chunk)
+		total += int64(n)
+		st.left -= int64(n)
+		if err != nil {
+			return total, err
+		}
+	}
+}
+
+// Read is WriteTo for readers that pull.
+func (st *stream) Read(p []byte) (int, error) {
+	for len(st.rest) == 0 {
+		var err error
+		if st.rest, err = st.next(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, st.rest)
+	st.rest = st.rest[n:]
+	st.left -= int64(n)
+	return n, nil
+}
+
+// Close releases the buffers and records the end of the request.
+func (st *stream) Close() error {
+	if st.buf == nil {
+		return nil
+	}
+	st.giveBack()
+	if st.left > 0 {
+		st.s.Meters.CutResponses.Inc()
+	}
+	st.route.Metrics.Observe(st.status, time.Since(st.start))
+	return nil
+}
+
+// layOutParts lays out a multipart/byteranges body (RFC 9110, 14.6).
+func layOutParts(spans []parse.Span, contentType string, size int64) (segments []segment, mediaType string) {
+	var random [12]byte
+	_, _ = rand.Read(random[:]) // never fails (crypto/rand)
+	boundary := hex.EncodeToString(random[:])
+	if contentType == "" {
+		contentType = "application/octet-stream"
+	}
+	open := "--"
+	for _, s := range spans {
+		head := fmt.Sprintf("%s%s\r\nContent-Type: %s\r\nContent-Range: %s\r\n\r\n", open, boundary, contentType,
+			rangeOf(s, size))
+		segments = append(segments, segment{head: []byte(head), Span: s})
+		open = "\r\n--"
+	}
+	segments = append(segments, segment{head: []byte("\r\n--" + boundary + "--\r\n")})
+	return segments, "multipart/byteranges; boundary=" + boundary
+}
+
+// rangeOf is the value of Content-Range for s.
+func rangeOf(s parse.Span, size int64) string {
+	return "bytes " + strconv.FormatInt(s.From, 10) + "-" + strconv.FormatInt(s.To-1, 10) + "/" +
+		strconv.FormatInt(size, 10)
+}

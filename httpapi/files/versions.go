@@ -1,0 +1,266 @@
+package files
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// StatVersion returns the row of a version. The id 0 means the current one.
+func StatVersion(
+	ctx context.Context, gw backend.Gateway, tenant, path string, id uint64, withVolumes bool,
+) (*messages.StatReply, error) {
+	if id == 0 {
+		return Stat(ctx, gw, tenant, path, withVolumes)
+	}
+	return gw.StatVersion(ctx, tenant, path, id, withVolumes)
+}
+
+// requestedVersion returns the version that the query of a read names, or 0.
+func requestedVersion(query []byte) (uint64, error) {
+	params, err := parse.Query(query)
+	for _, p := range params {
+		switch p.Key {
+		case "version":
+			return parseVersion(p.Value)
+		case "at", "versionId": // other parameters are ignored, but these must not get the current version
+			return 0, parse.BadQuery(
+				"an old version is read with ?version=NUMBER; GET /versions?path=PATH&at=TIME tells the number")
+		}
+	}
+	return 0, err
+}
+
+func parseVersion(text string) (uint64, error) {
+	id, err := strconv.ParseUint(text, 10, 63)
+	if err != nil || id == 0 {
+		return 0, parse.BadQuery("the version %q must be a number that GET /versions lists", parse.Clip(text))
+	}
+	return id, nil
+}
+
+// deleteVersion answers DELETE /files/{path}?version=: 204.
+func deleteVersion(c *request.Call, ctx context.Context, tenant, path, version string) error {
+	id, err := parseVersion(version)
+	if err != nil {
+		return err
+	}
+	if c.Headers.IfMatch != nil || c.Headers.IfUnmodifiedSince != nil {
+		return parse.BadQuery(
+			"a version never changes, so its delete takes no condition; leave If-Match and If-Unmodified-Since out")
+	}
+	bypass, err := c.BypassesGovernance()
+	if err != nil {
+		return err
+	}
+	_, err = c.Env.Gateway.ChangeVersion(ctx, &messages.ChangeVersion{
+		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: bypass,
+	})
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return err
+}
+
+// RollBack answers POST /rollback: 204.
+func RollBack(c *request.Call) (err error) {
+	change := &messages.ChangeVersion{Action: messages.ChangeVersion_ROLL_BACK}
+	if change.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return err
+	}
+	text, err := c.ReadJSON()
+	if err != nil {
+		return err
+	}
+	if change.Steps, err = decodeSteps(text); err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	_, err = c.Env.Gateway.ChangeVersion(ctx, change)
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return err
+}
+
+// decodeSteps reads the body of a rollback. A step without a version is refused: as 0 it would delete the file.
+func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
+	body, err := parse.DecodeTree(text)
+	if err != nil {
+		return nil, err
+	}
+	const form = `the body must be {"steps":[{"path":PATH,"version":NUMBER},…]}; the version 0 deletes the file`
+	items, _ := body["steps"].([]any)
+	if len(body) != 1 || len(items) == 0 {
+		return nil, parse.BadJSON(form)
+	}
+	steps := make([]*messages.ChangeVersion_Step, len(items))
+	for i, item := range items {
+		step, _ := item.(parse.Object)
+		path, hasPath := step["path"].(string)
+		version, err := step.Count("version")
+		if err != nil || !hasPath || step["version"] == nil || len(step) != 2 {
+			return nil, parse.BadJSON(form)
+		}
+		if err := parse.CheckWritable(path); err != nil {
+			return nil, err
+		}
+		steps[i] = &messages.ChangeVersion_Step{Path: path, VersionId: version}
+	}
+	return steps, nil
+}
+
+// ListVersions answers GET /versions: all versions, or with ?at= those that were current at one moment.
+func ListVersions(c *request.Call) error {
+	scope := "versions" + c.Params["delimiter"] + c.Params["at"]
+	req, err := readVersionList(c, scope)
+	if err != nil {
+		return err
+	}
+	reply, err := listPage(c, req)
+	if err != nil {
+		return err
+	}
+	out := api.VersionListing{
+		Versions: []api.FileVersion{}, Prefixes: append([]string{}, reply.Prefixes...),
+		At: stampTime(uint64(reply.AtUnixUs)),
+	}
+	for _, f := range reply.Files {
+		row := f.Row
+		out.Versions = append(out.Versions, api.FileVersion{
+			File: api.File{
+				Path: f.Path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier), Version: row.VersionID(),
+				ETag:       string(parse.AppendETag(nil, row.Version, row.Crc32C)),
+				ModifiedAt: render.OptionalTimestamp(row.ModifiedUnixMs),
+			},
+			Current: !row.Old(), DeleteMarker: row.DeleteMarker, StoredAt: stampTime(row.StoredStamp),
+			RestoredFrom: row.RestoredFrom, Lock: lockOf(row),
+		})
+	}
+	if reply.Next != "" { // the cursor holds the moment, so that all pages of "now" show the same one
+		place := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(reply.AtUnixUs)),
+			reply.NextVersion)
+		out.NextCursor = parse.EncodeCursor(req.Tenant, req.Prefix, scope, string(place)+reply.Next)
+	}
+	return c.AnswerValue(out)
+}
+
+func readVersionList(c *request.Call, scope string) (*messages.List, error) {
+	req, err := firstPage(c)
+	if err != nil {
+		return nil, err
+	}
+	if path, given := c.Params["path"]; given {
+		if req.Prefix != "" || model.CheckStoredPath(path) != nil {
+			return nil, parse.BadQuery("path must name one file, and excludes prefix")
+		}
+		req.Prefix, req.OnePath = path, true
+	}
+	// A catalog that is behind would show another state for the same moment, so the listing waits for a master.
+	req.Of, req.Header = messages.List_MOMENT, &messages.Header{CheckedOnly: true}
+	text, given := c.Params["at"]
+	switch at, err := time.Parse(time.RFC3339, text); {
+	case !given:
+		req.Of = messages.List_VERSIONS
+	case text == "now":
+		req.AtUnixUs = math.MaxInt64
+	case err == nil:
+		req.AtUnixUs = max(at.UnixMicro(), 1)
+	default:
+		return nil, parse.BadQuery("at=%q must be \"now\" or a time such as 2026-12-24T18:00:00Z", parse.Clip(text))
+	}
+	if c.Params["cursor"] == "" {
+		return req, nil
+	}
+	place, err := parse.DecodeCursor(c.Params["cursor"], req.Tenant, req.Prefix, scope)
+	if err != nil {
+		return nil, err
+	}
+	if len(place) <= 16 || !utf8.ValidString(place[16:]) {
+		return nil, parse.BadQuery("the cursor is not one of this listing")
+	}
+	numbers := []byte(place[:16])
+	req.AtUnixUs, req.AfterVersion, req.After =
+		int64(binary.BigEndian.Uint64(numbers)), binary.BigEndian.Uint64(numbers[8:]), place[16:]
+	return req, nil
+}
+
+// stampTime returns the time of a stamp with all its digits, or nil for 0.
+func stampTime(stamp uint64) *api.Timestamp {
+	if stamp == 0 {
+		return nil
+	}
+	return new(api.Timestamp(messages.StampTime(stamp).Format("2006-01-02T15:04:05.000000Z")))
+}
+
+var versioningStates = map[string]messages.VersioningState{
+	api.VersioningEnabled:   messages.VersioningState_VERSIONING_ENABLED,
+	api.VersioningSuspended: messages.VersioningState_VERSIONING_SUSPENDED,
+	api.VersioningOff:       messages.VersioningState_VERSIONING_OFF,
+}
+
+// ListVersioning answers GET /versioning with the tenant's rules.
+func ListVersioning(c *request.Call) error {
+	req, err := firstPage(c)
+	if err != nil {
+		return err
+	}
+	req.Of = messages.List_RULES
+	reply, err := listPage(c, req)
+	if err != nil {
+		return err
+	}
+	out := api.VersioningRules{Tenant: req.Tenant, Rules: []api.VersioningRule{}}
+	for _, row := range reply.Rules {
+		rule := api.VersioningRule{Prefix: row.Prefix, State: api.VersioningSuspended, KeepSeconds: row.KeepSeconds}
+		if row.State == messages.VersioningState_VERSIONING_ENABLED {
+			rule.State, rule.CompleteSince = api.VersioningEnabled, stampTime(row.CompleteStamp)
+		}
+		rule.DirectoryLock = directoryLockOf(row.Lock)
+		out.Rules = append(out.Rules, rule)
+	}
+	return c.AnswerValue(out)
+}
+
+// ChangeVersioning answers PUT /versioning with the tenant's rules after the change.
+func ChangeVersioning(c *request.Call) error {
+	obj, err := c.ReadObject("prefix", "state", "keep_seconds",
+		"object_lock", "default_retention_mode", "default_retention_seconds")
+	if err != nil {
+		return err
+	}
+	name, _ := obj["state"].(string)
+	state, known := versioningStates[name]
+	if !known {
+		return parse.BadJSON(`the field "state" must be "enabled", "suspended" or "off"`)
+	}
+	rule := &messages.SetVersioning{State: state, SetKeep: obj["keep_seconds"] != nil}
+	if rule.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return err
+	}
+	if rule.Prefix, err = obj.Text("prefix"); err != nil {
+		return err
+	}
+	if rule.KeepSeconds, err = obj.Count("keep_seconds"); err != nil {
+		return err
+	}
+	if rule.Lock, err = decodeLockRule(obj); err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	if err := c.Env.Gateway.SetVersioning(ctx, rule); err != nil {
+		return err
+	}
+	return ListVersioning(c)
+}

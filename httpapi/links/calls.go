@@ -1,0 +1,154 @@
+package links
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/internal/credit"
+	"tiercel/messages"
+)
+
+// linkTurnTimeout is how long a call that holds content waits for its turn.
+const linkTurnTimeout = 20 * time.Second
+
+// linkExchange is one call of another cluster. It holds its memory until the answer is sent. A call with much content
+// takes a turn. All others only take memory of batches, which has reserves for small requests, so a heartbeat never
+// waits behind content.
+type linkExchange struct {
+	net.Buffers // the answer
+	s           *request.Env
+	ctx         context.Context // of the request
+	memory      request.Share
+	turn        bool
+}
+
+// ServeCall answers POST /cluster/link-calls.
+func ServeCall(c *request.Call) error {
+	if c.Env.Config.Links == nil {
+		return request.NoRoute(c)
+	}
+	x, answered := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}, false
+	defer func() {
+		if !answered {
+			_ = x.Close() // it never fails
+		}
+	}()
+	asked, err := x.read(c)
+	if err != nil {
+		return err
+	}
+	if tenant := asked.Ref.GetTenant(); !c.Who.Cluster() && c.Who.Tenant != tenant {
+		return c.Refuse(model.Errorf(model.CodePermissionDenied, "authorize",
+			"the token %q is bound to the tenant %q, and the link is not", c.Who.Name, c.Who.Tenant),
+			"permission_denied")
+	}
+	if err := x.reserveAnswer(asked); err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	answer, err := c.Env.Config.Links.Serve(ctx, asked)
+	auditLinkCall(c, asked, err)
+	if err != nil {
+		return err
+	}
+	var size int
+	if x.Buffers, size, err = messages.EncodeLink(answer); err != nil {
+		return err
+	}
+	c.HTTP.Response.Header.SetContentType(messages.LinkContentType)
+	c.HTTP.Response.SetBodyStream(x, size) // which closes x
+	answered = true
+	return nil
+}
+
+func (x *linkExchange) read(c *request.Call) (*messages.LinkCall, error) {
+	size, err := c.BodySize()
+	switch x.memory.Part = credit.For(size); {
+	case err != nil:
+	case size < 0:
+		err = parse.BadHeader("the call of a link needs a Content-Length")
+	case size > messages.MaxLinkBytes:
+		err = model.Errorf(model.CodeTooLarge, "link", "a call may have at most %d bytes", messages.MaxLinkBytes)
+	case size > messages.LinkBulkBytes:
+		err = x.takeTurn()
+	default:
+		err = x.memory.Take(size)
+	}
+	if err != nil {
+		return nil, err
+	}
+	data, b := make([]byte, size), c.OpenBody(size)
+	_, err = io.ReadFull(b, data)
+	b.Close()
+	if err := cmp.Or(b.Failure(), err); err != nil {
+		return nil, err
+	}
+	asked := &messages.LinkCall{}
+	return asked, messages.DecodeLink(data, asked, x.memory.Take)
+}
+
+// reserveAnswer takes the memory for the data that a call reads in this cluster.
+func (x *linkExchange) reserveAnswer(asked *messages.LinkCall) error {
+	switch of := asked.GetQuery().GetOf(); {
+	case asked.GetFetch() != nil, of == messages.LinkQuery_CONTENT,
+		slices.ContainsFunc(asked.GetStore().GetPieces(), (*messages.LinkPiece).GetReuse):
+		return x.takeTurn()
+	case of != messages.LinkQuery_STATE && of != messages.LinkQuery_NAMES:
+		return x.memory.Take(messages.LinkBulkBytes)
+	}
+	return nil
+}
+
+func (x *linkExchange) takeTurn() error {
+	if x.turn {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(x.ctx, linkTurnTimeout)
+	defer cancel()
+	if x.turn = x.s.LinkTurns.Wait(ctx, x.memory.Owner, 1) == nil; x.turn {
+		return nil
+	}
+	if err := x.ctx.Err(); err != nil {
+		return err
+	}
+	x.s.Batches.Refused.Store(time.Now().UnixNano()) // the node is crowded now, and cuts stalled transfers
+	x.s.Meters.Rejected.WithLabelValues("link_turns").Inc()
+	return model.Errorf(model.CodeOverloaded, "link", "this node is busy with other transfers of links; try again")
+}
+
+// Close gives the memory back.
+func (x *linkExchange) Close() error {
+	if x.memory.Close(); x.turn {
+		x.turn = false
+		x.s.LinkTurns.Release(x.memory.Owner, 1)
+	}
+	return nil
+}
+
+// auditLinkCall logs the calls by which an operator of the other cluster manages this end of a link.
+func auditLinkCall(c *request.Call, asked *messages.LinkCall, failed error) {
+	name, detail := asked.Ref.GetName(), ""
+	switch k := asked.GetChange().GetKind().(type) {
+	case *messages.ChangeLink_Create:
+		name, detail = k.Create.GetScope().GetName(), "the other cluster adds the link"
+	case *messages.ChangeLink_Remove:
+		detail = "the other cluster removes the link"
+	case *messages.ChangeLink_Merge:
+		detail = "the other cluster changes the roles or settings of the link"
+	}
+	if detail != "" && c.Env.Config.Audit != nil {
+		a := c.AuditAction()
+		a.Subject, a.Detail = request.WithoutSecrets([]byte(parse.Clip(name))), detail
+		a.Outcome = cmp.Or(string(model.CodeOf(failed)), backend.Done)
+		c.Env.Config.Audit(*a)
+	}
+}

@@ -1,0 +1,3 @@
+// Package links has the handlers for links between clusters: the requests of operators (links.go) and the calls of the
+// other cluster (calls.go).
+package links

@@ -1,0 +1,170 @@
+package parse
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// AppendETag appends the entity tag of a version of a file, quotes included:
+// "<version, hexadecimal>-<crc32c of the content, 8 hexadecimal digits>".
+func AppendETag(dst []byte, version uint64, crc32c uint32) []byte {
+	dst = append(dst, '"')
+	dst = strconv.AppendUint(dst, version, 16)
+	dst = append(dst, '-')
+	for shift := 28; shift >= 0; shift -= 4 {
+		dst = append(dst, "0123456789abcdef"[crc32c>>shift&15])
+	}
+	return append(dst, '"')
+}
+
+// EntityTag is one member of If-Match or If-None-Match. Ours is false for a tag
+// this system never gave: it is well formed and matches nothing.
+type EntityTag struct {
+	Weak    bool
+	Ours    bool
+	Version uint64
+	crc32c  uint32
+}
+
+// is reports whether the tag names this version of a file.
+func (t EntityTag) is(row *messages.FileRow) bool {
+	return t.Ours && t.Version == row.Version && t.crc32c == row.Crc32C
+}
+
+// TagList is a parsed If-Match, If-None-Match or If-Range field.
+type TagList struct {
+	Given bool // the header was sent
+	Any   bool // "*"
+	Tags  []EntityTag
+}
+
+// Matches reports whether the list holds the tag of row; weak tags count only
+// in a weak comparison (RFC 9110, 8.8.3.2).
+func (l TagList) Matches(row *messages.FileRow, weak bool) bool {
+	if l.Any {
+		return true
+	}
+	for _, t := range l.Tags {
+		if t.is(row) && (weak || !t.Weak) {
+			return true
+		}
+	}
+	return false
+}
+
+// maxTags bounds the members of one conditional header.
+const maxTags = 100
+
+// ReadTagList reads "*" or a comma-separated list of entity tags. Empty
+// members are skipped, as RFC 9110 5.6.1 asks of a recipient. A nil value is
+// a header that was not sent.
+func ReadTagList(header string, value []byte) (TagList, error) {
+	if value == nil {
+		return TagList{}, nil
+	}
+	list := TagList{Given: true}
+	rest := TrimOWS(value)
+	if string(rest) == "*" {
+		list.Any = true
+		return list, nil
+	}
+	for {
+		rest = TrimOWS(rest)
+		if len(rest) > 0 && rest[0] == ',' {
+			rest = rest[1:]
+			continue
+		}
+		if len(rest) == 0 {
+			break
+		}
+		tag, after, ok := CutTag(rest)
+		if !ok {
+			return TagList{}, BadTag("%s must be \"*\" or a list of quoted entity tags", header)
+		}
+		if rest = TrimOWS(after); len(rest) > 0 && rest[0] != ',' {
+			return TagList{}, BadTag("%s needs a comma between its entity tags", header)
+		}
+		if list.Tags = append(list.Tags, tag); len(list.Tags) > maxTags {
+			return TagList{}, BadTag("%s has more than %d entity tags", header, maxTags)
+		}
+	}
+	if len(list.Tags) == 0 {
+		return TagList{}, BadTag("%s is empty", header)
+	}
+	return list, nil
+}
+
+// CutTag reads one entity tag, [W/]"etagc*", from the start of s.
+func CutTag(s []byte) (tag EntityTag, rest []byte, ok bool) {
+	if len(s) >= 2 && s[0] == 'W' && s[1] == '/' {
+		tag.Weak = true
+		s = s[2:]
+	}
+	if len(s) < 2 || s[0] != '"' {
+		return tag, nil, false
+	}
+	for i := 1; i < len(s); i++ {
+		switch c := s[i]; {
+		case c == '"':
+			tag.Version, tag.crc32c, tag.Ours = parseOurTag(s[1:i])
+			return tag, s[i+1:], true
+		case c < 0x21 || c == 0x7f:
+			return tag, nil, false
+		}
+	}
+	return tag, nil, false
+}
+
+// parseOurTag reads the opaque part of a tag as AppendETag wrote it, and nothing
+// else: a tag in capitals or with leading zeros was never given.
+func parseOurTag(s []byte) (version uint64, crc32c uint32, ok bool) {
+	n := len(s) - 9
+	if n < 1 || n > 16 || s[n] != '-' || s[0] == '0' {
+		return 0, 0, false
+	}
+	for i, c := range s {
+		if i == n {
+			continue
+		}
+		digit, hex := fromHex(c)
+		if !hex || c >= 'A' && c <= 'F' {
+			return 0, 0, false
+		}
+		if i < n {
+			version = version<<4 | uint64(digit)
+		} else {
+			crc32c = crc32c<<4 | uint32(digit)
+		}
+	}
+	return version, crc32c, true
+}
+
+// AppendChecksum appends a crc32c as X-Checksum-Crc32c writes it: base64 of its
+// four bytes, the most significant first.
+func AppendChecksum(dst []byte, crc32c uint32) []byte {
+	var b [4]byte
+	binary.BigEndian.PutUint32(b[:], crc32c)
+	return base64.StdEncoding.AppendEncode(dst, b[:])
+}
+
+// Checksum reads what AppendChecksum writes.
+func Checksum(value []byte) (uint32, error) {
+	var b [6]byte
+	if len(value) == 8 {
+		n, err := base64.StdEncoding.Strict().Decode(b[:], value)
+		if err == nil && n == 4 {
+			return binary.BigEndian.Uint32(b[:]), nil
+		}
+	}
+	return 0, model.Errorf(model.CodeInvalidArgument, "read headers",
+		"X-Checksum-Crc32c must be the base64 of 4 bytes, the most significant first, like \"AAAAAA==\"")
+}
+
+// BadTag returns the error for an invalid entity tag.
+func BadTag(format string, args ...any) error {
+	return model.Errorf(model.CodeInvalidArgument, "read conditions", format, args...)
+}

@@ -1,0 +1,55 @@
+package parse
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/messages"
+)
+
+// ListVisible returns a page of files. It leaves out model.RecordsDir unless the prefix is within it, so that a client
+// that copies or removes a whole tenant meets only files that it may write. It may advance req.
+func ListVisible(ctx context.Context, gw backend.Gateway, req *messages.List) (*messages.ListReply, error) {
+	page, err := gw.List(ctx, req)
+	if err == nil {
+		err = page.GetError().Err("list")
+	}
+	if err != nil || model.InRecordsDir(req.Prefix) || !strings.HasPrefix(model.RecordsDir, req.Prefix) {
+		return page, err
+	}
+	isRecord := func(f *messages.ListedFile) bool { return model.InRecordsDir(f.Path) }
+	visible := &messages.ListReply{
+		Files:    slices.DeleteFunc(slices.Clone(page.Files), isRecord),
+		Prefixes: slices.DeleteFunc(slices.Clone(page.Prefixes), model.InRecordsDir),
+		Next:     page.Next, NextVersion: page.NextVersion,
+		AtUnixUs: page.AtUnixUs, Rules: page.Rules, Unchecked: page.Unchecked,
+	}
+	hidden := len(page.Files) + len(page.Prefixes) - len(visible.Files) - len(visible.Prefixes)
+	if hidden == 0 || page.Next == "" {
+		return visible, nil
+	}
+	// Fill the page with the entries after the directory.
+	req.After, req.Limit = max(page.Next, model.RecordsDir+string(utf8.MaxRune)), uint32(hidden)
+	req.AfterVersion, req.AtUnixUs = page.NextVersion, page.AtUnixUs
+	rest, err := ListVisible(ctx, gw, req)
+	if err != nil {
+		return nil, err
+	}
+	visible.Files, visible.Prefixes = append(visible.Files, rest.Files...), append(visible.Prefixes, rest.Prefixes...)
+	visible.Next, visible.NextVersion, visible.Unchecked = rest.Next, rest.NextVersion, page.Unchecked || rest.Unchecked
+	return visible, nil
+}
+
+// CheckWritable refuses paths that only the S3 interface may change.
+func CheckWritable(paths ...string) error {
+	if slices.ContainsFunc(paths, model.InRecordsDir) {
+		return model.Errorf(model.CodeInvalidArgument, "check path",
+			"%s holds the settings of buckets and unfinished uploads; change them with an S3 client or /uploads",
+			model.RecordsDir)
+	}
+	return nil
+}

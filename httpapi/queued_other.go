@@ -1,8 +1,0 @@
-//go:build !linux
-
-package httpapi
-
-import "net"
-
-// queued is known only on Linux. Elsewhere, only written bytes count as progress.
-func queued(net.Conn) int { return noProgress }

@@ -1,0 +1,138 @@
+package request
+
+import (
+	"bytes"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/parse"
+)
+
+// Need is what a route (httpapi/routes.go) requires of its caller.
+type Need struct {
+	Open    bool       // no token at all
+	Role    model.Role // the lowest role allowed
+	Cluster bool       // needs a token bound to the cluster
+	Tenant  bool       // concerns one tenant's files; other routes ignore X-Tenant-ID
+	Audited bool       // a management action: it goes into the audit log, refused ones too
+	Form    bool       // token and tenant may come as an HTML form
+}
+
+// What routes need of their callers.
+var (
+	NeedNothing = Need{Open: true}
+	NeedToken   = Need{Role: model.RoleReadOnly}
+	// Routes for one tenant. The token decides which tenants a request may name.
+	NeedRead  = Need{Role: model.RoleReadOnly, Tenant: true}
+	NeedWrite = Need{Role: model.RoleReadWrite, Tenant: true}
+	NeedForm  = Need{Role: model.RoleReadOnly, Tenant: true, Form: true}
+	// Of the cluster.
+	NeedWatch  = Need{Role: model.RoleReadOnly, Cluster: true}
+	NeedManage = Need{Role: model.RoleAdmin, Cluster: true, Audited: true}
+	// The route for another cluster. The handler checks the tenant, which is in the body.
+	NeedLink = Need{Role: model.RoleLink}
+)
+
+// authorize identifies the caller, refuses a request that the caller's role does not allow, and sets the tenant. From
+// here on X-Tenant-ID is a tenant that the token allows, so no handler can use another one by mistake.
+func (c *Call) authorize() error {
+	if c.Route.Needs.Form {
+		if err := c.readForm(); err != nil {
+			return err
+		}
+	}
+	c.Who = &model.Anonymous
+	if tokens := c.Env.Config.Tokens; tokens != nil {
+		if c.Route.Needs.Open {
+			c.Who = nil
+			return nil
+		}
+		who, err := c.identify(tokens)
+		if err != nil {
+			c.Who = nil
+			return c.Refuse(err, "unauthenticated")
+		}
+		c.Who = who
+		if err := c.Route.Needs.Check(who); err != nil {
+			return c.Refuse(err, "permission_denied")
+		}
+	}
+	if !c.Route.Needs.Tenant {
+		return nil
+	}
+	return c.resolveTenant()
+}
+
+// identify reads the token of a request.
+func (c *Call) identify(tokens backend.Tokens) (*model.Principal, error) {
+	const op = "authenticate"
+	if c.Headers.Authorization == nil {
+		c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel"`)
+		return nil, model.Errorf(model.CodeUnauthenticated, op,
+			"a token is needed; send it as \"Authorization: Bearer <token>\" (tiercel --token, or TIERCEL_TOKEN)")
+	}
+	scheme, secret, _ := bytes.Cut(c.Headers.Authorization, []byte(" "))
+	var who *model.Principal
+	err := error(model.Errorf(model.CodeUnauthenticated, op, "the Authorization header must be \"Bearer <token>\""))
+	if parse.EqualFold(scheme, "bearer") {
+		token := string(parse.TrimOWS(secret))
+		if who, err = tokens.Identify(token, c.Start); err == nil {
+			c.recheck = tokenCheck(tokens, token, who)
+		}
+	}
+	if err != nil {
+		c.HTTP.Response.Header.Set("WWW-Authenticate", `Bearer realm="tiercel", error="invalid_token"`)
+		return nil, err
+	}
+	return who, nil
+}
+
+// Check returns why a caller may not use a route that needs n; nil if it may.
+func (n Need) Check(who *model.Principal) error {
+	const op = "authorize"
+	if n.Role == model.RoleLink && who.Role != model.RoleLink {
+		n.Cluster = true // an admin of one tenant manages nothing
+	}
+	switch {
+	case !who.Role.Includes(n.Role):
+		return model.Errorf(model.CodePermissionDenied, op,
+			"this needs the role %s; the token %q has %s", n.Role, who.Name, who.Role).
+			With("needed_role", string(n.Role))
+	case n.Cluster && !who.Cluster():
+		return model.Errorf(model.CodePermissionDenied, op,
+			"this is about the whole cluster; the token %q is bound to the tenant %q, and one bound to the cluster "+
+				"is needed", who.Name, who.Tenant).
+			With("needed_role", string(n.Role)).With("needed_scope", "cluster")
+	}
+	return nil
+}
+
+// resolveTenant checks the request's tenant against its token, and sets the tenant to use.
+func (c *Call) resolveTenant() error {
+	if c.Headers.Tenant == nil && c.Who.Cluster() {
+		return nil // the default tenant
+	}
+	named := ""
+	if c.Headers.Tenant != nil {
+		var err error
+		if named, err = parse.Tenant(c.Headers.Tenant); err != nil {
+			return err
+		}
+	}
+	tenant, err := c.Who.TenantFor(named)
+	if err != nil {
+		return c.Refuse(err, "not_found")
+	}
+	c.Headers.Tenant = append([]byte(nil), tenant...)
+	return nil
+}
+
+// Refuse counts a refusal and reports it to Config.Refused. The body of a refused request is not read.
+func (c *Call) Refuse(err error, reason string) error {
+	c.Env.Meters.RefusedRequests.WithLabelValues(reason).Inc()
+	c.reportRefusal(err)
+	if c.Headers.TransferEncoding != nil || len(c.Headers.ContentLength) > 0 && string(c.Headers.ContentLength) != "0" {
+		c.closeAfter()
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package request
+
+import (
+	"cmp"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/connection"
+)
+
+// admit takes a slot for the request, or returns overloaded. check is repeated while the request is in flight.
+func (c *Call) admit(claim admission.Claim, check admission.Check) error {
+	if err := c.session.Admit(c.Env.Gate, claim, check); err != nil {
+		c.Env.Meters.Rejected.WithLabelValues(claim.Class.String() + "_requests").Inc()
+		return err
+	}
+	c.owner = claim.Owner
+	if c.conn != nil && claim.Class != admission.Anonymous {
+		c.conn.Authenticated()
+	}
+	return nil
+}
+
+// admitREST admits an authorized request of the REST API. Open routes need no slot: they never wait, and a probe
+// must always get through.
+func (c *Call) admitREST() error {
+	needs := c.Route.Needs
+	if needs.Open {
+		return nil
+	}
+	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant}
+	switch {
+	case !c.Who.Cluster():
+	case needs.Tenant:
+		claim.Owner = cmp.Or(string(c.Headers.Tenant), model.DefaultTenant)
+	case needs == NeedLink:
+		claim.Owner = "link " + c.Who.Name // its tenant is in the body; no tenant has such a name
+	default:
+		claim = admission.Claim{Class: admission.Operator, Owner: c.Who.Name}
+	}
+	return c.admit(claim, c.recheck)
+}
+
+// admitAnonymous admits a request without verified credentials.
+func (c *Call) admitAnonymous() error {
+	return c.admit(admission.Claim{Class: admission.Anonymous,
+		Owner: connection.SourceOf(c.HTTP.RemoteAddr()).Addr.String()}, nil)
+}
+
+// tokenCheck returns a check that fails once secret no longer has the role and tenant of who.
+func tokenCheck(tokens backend.Tokens, secret string, who *model.Principal) admission.Check {
+	return func(now time.Time) error {
+		current, err := tokens.Identify(secret, now)
+		if err == nil && (!current.Role.Includes(who.Role) || current.Tenant != who.Tenant) {
+			return model.Errorf(model.CodeUnauthenticated, "authenticate", "the token %q has changed", who.Name)
+		}
+		return err
+	}
+}
+
+// inFlightRequest holds a request's slot. Until a streamed response is sent it is a value of the request, which
+// fasthttp closes.
+type inFlightRequest struct {
+	s       *Env
+	session *admission.Session
+}
+
+// Close implements io.Closer.
+func (r inFlightRequest) Close() error {
+	r.session.Finish(time.Now())
+	r.s.InFlight.Add(-1)
+	return nil
+}
+
+// finish returns the slot of the request, now or after its streamed response.
+func (c *Call) finish() {
+	r := inFlightRequest{c.Env, c.session}
+	if c.HTTP.Response.IsBodyStream() {
+		c.HTTP.SetUserValue(inFlightRequest{}, r)
+	} else {
+		_ = r.Close() // it never fails
+	}
+}

@@ -1,0 +1,266 @@
+package request
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/connection"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+)
+
+// Call is one request from begin to end:
+//
+//	begin ─▶ check (headers, target, host, authorize, admit) ─▶ handler ─▶ end
+//
+// A handler returns the error it wants answered, or has answered. Calls are
+// pooled: nothing may keep one, or what it holds, after end.
+type Call struct {
+	Env   *Env
+	HTTP  *fasthttp.RequestCtx
+	conn  *connection.Conn // nil if the connection is not from our listener
+	Route *Route
+	Start time.Time
+
+	session *admission.Session // of the connection
+	owner   string             // whose share of the node the request counts against; set by admit
+	recheck admission.Check    // of its token; nil without one
+
+	Params map[string]string // the query, if the route declares its parameters
+
+	Headers     parse.Headers
+	Who         *model.Principal // the caller; nil before authorize, and if it is not known
+	Path, Query []byte           // of the target, as on the wire
+	RequestID   []byte           // request id
+	idBuf       [parse.MaxRequestIDBytes]byte
+	Scratch     []byte
+	Digests     []parse.Digest // of the body, as the headers say
+	body        *Body          // nil until a handler reads it
+	reserved    Share          // for bodies that another protocol buffers
+	Streaming   bool           // a body stream will record the end of the request
+	withdrawn   bool           // only an Expect check; the handler records the request
+	longPath    bool           // only a file that S3 has stored can have the path
+	auditBody   []byte         // the JSON body, for the audit log
+	Failed      model.Code     // of the error that was answered
+}
+
+var calls = sync.Pool{New: func() any { return new(Call) }}
+
+// Handler makes a fasthttp handler of a route.
+func (s *Env) Handler(rt *Route) fasthttp.RequestHandler {
+	return func(ctx *fasthttp.RequestCtx) { s.Serve(ctx, rt) }
+}
+
+// Serve answers a request.
+func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
+	c := s.begin(ctx, rt)
+	defer c.end()
+	err := c.check()
+	if err == nil {
+		err = rt.Serve(c)
+	}
+	if err != nil {
+		c.fail(err)
+	}
+}
+
+// Expect validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
+// status, which is 100 to go on. The server sends the response that is set here with it.
+func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
+	status = fasthttp.StatusInternalServerError // in case of a panic
+	c := s.begin(ctx, rt)
+	defer c.end()
+	err := c.check()
+	if err == nil && rt.Expect != nil {
+		err = rt.Expect(c)
+	}
+	if err == nil {
+		c.withdrawn = true
+		return fasthttp.StatusContinue
+	}
+	c.fail(err)
+	c.closeAfter()
+	return ctx.Response.StatusCode()
+}
+
+// begin starts a call and counts it as in flight.
+func (s *Env) begin(ctx *fasthttp.RequestCtx, rt *Route) *Call {
+	c := calls.Get().(*Call)
+	c.Env, c.HTTP, c.Route, c.Start = s, ctx, rt, time.Now()
+	c.Streaming, c.withdrawn, c.Who, c.auditBody, c.Failed = false, false, nil, nil, ""
+	c.Headers.Reset()
+	c.RequestID = s.AppendRequestID(c.idBuf[:0])
+	if c.conn = connection.Of(ctx.Conn()); c.conn != nil {
+		c.conn.BeginResponse()
+		c.conn.Linger.Store(false)
+		c.conn.Meter.Begin(s.counterOf(rt))
+		c.session = &c.conn.Session
+	} else {
+		c.session = new(admission.Session)
+	}
+	s.InFlight.Add(1)
+	return c
+}
+
+// end finishes a call. It turns a panic into an answer and a log line: one broken request must not take the node down.
+func (c *Call) end() {
+	if broken := recover(); broken != nil {
+		c.Env.Config.Logger.Error("panic in an http handler", "request_id", string(c.RequestID),
+			"panic", fmt.Sprint(broken), "stack", string(debug.Stack()))
+		c.HTTP.Response.Reset()
+		c.HTTP.SetConnectionClose()
+		c.Streaming = false
+		c.fail(&model.Error{
+			Code: model.CodeInternal, Message: "internal error; the log of this node says more under the request id",
+		})
+	}
+	if c.Route.protocol != nil {
+		c.endProtocol()
+	}
+	if !c.withdrawn {
+		c.Env.counterOf(c.Route).Answered(c.HTTP.Response.StatusCode(), c.Start)
+		c.HTTP.Response.Header.SetCanonical(render.HeaderRequestID, c.RequestID)
+		c.leaveBody()
+		c.Env.closeIfStopping(c.HTTP)
+	}
+	if !c.withdrawn && !c.Streaming {
+		c.Route.Metrics.Observe(c.HTTP.Response.StatusCode(), time.Since(c.Start))
+	}
+	c.audit()
+	c.finish()
+	if c.session.Revoked() != nil {
+		c.closeAfter()
+	}
+	c.session, c.owner, c.recheck = nil, "", nil
+	c.Headers.Reset()
+	c.HTTP, c.conn, c.Route, c.Path, c.Query, c.Who, c.auditBody = nil, nil, nil, nil, nil, nil, nil
+	c.Digests, c.body, c.longPath = nil, nil, false
+	calls.Put(c)
+}
+
+// endProtocol does for another protocol what the handlers of the REST API do themselves.
+func (c *Call) endProtocol() {
+	if c.body != nil {
+		c.body.Close()
+	}
+	c.reserved.Close()
+	c.reserved = Share{}
+	c.Route.Metrics.CountXMLError(&c.HTTP.Response)
+}
+
+// leaveBody prepares for a body that was not read to its end. The answer must arrive although
+// the client may still be sending, and may read nothing before it has sent everything.
+func (c *Call) leaveBody() {
+	announced := c.HTTP.Request.Header.ContentLength() // -1: chunked
+	if c.conn == nil || announced <= 0 && announced != -1 || c.body != nil && c.body.whole {
+		return
+	}
+	// fasthttp can reuse the connection if only a little of a declared length is left.
+	if announced == -1 || c.body != nil && (c.Streaming || c.body.err != nil) {
+		c.HTTP.SetConnectionClose()
+	}
+	if c.body != nil && c.Streaming {
+		c.conn.DiscardInBackground()
+	}
+	c.conn.Linger.Store(true)
+}
+
+// check validates and authorizes a request. A request whose framing is in doubt ends its connection.
+func (c *Call) check() error {
+	err := c.Headers.Scan(c.HTTP.Request.Header.RawHeaders(), c.Route.protocol != nil)
+	if parse.SaneRequestID(c.Headers.RequestID) {
+		c.RequestID = append(c.idBuf[:0], c.Headers.RequestID...)
+	}
+	if err == nil {
+		err = c.Headers.CheckVersion(c.HTTP.Request.Header.Protocol())
+	}
+	if err == nil && c.Route.protocol == nil {
+		err = c.readTarget()
+	}
+	if err != nil {
+		c.closeAfter()
+		return err
+	}
+	if err := c.checkBrowser(); err != nil {
+		return c.Refuse(err, "permission_denied")
+	}
+	if c.Route.protocol != nil { // it authorizes by itself, and then calls Admit
+		return nil
+	}
+	if err := c.authorize(); err != nil {
+		return err
+	}
+	return c.admitREST()
+}
+
+// readTarget sets c.path and c.query.
+func (c *Call) readTarget() (err error) {
+	c.Path, c.Query, err = parse.SplitTarget(c.HTTP.Request.Header.RequestURI())
+	if err == nil && !bytes.Equal(c.Path, c.HTTP.URI().PathOriginal()) {
+		err = parse.BadTarget("the request target can be read in two ways; begin it with a single %q", "/")
+	}
+	return err
+}
+
+// closeAfter ends the connection after this answer, which is given time to arrive.
+func (c *Call) closeAfter() {
+	c.HTTP.SetConnectionClose()
+	if c.conn != nil {
+		c.conn.Linger.Store(true)
+	}
+}
+
+// fail answers with an error.
+func (c *Call) fail(err error) {
+	if revoked := c.session.Revoked(); revoked != nil && errors.Is(err, context.Canceled) {
+		err = revoked
+	}
+	if p := c.Route.protocol; p != nil {
+		if err != errAnswered {
+			p.Reject(&c.HTTP.Response, string(c.RequestID), render.ClientError(err))
+		}
+		return
+	}
+	if c.longPath && model.CodeOf(err) == model.CodeNotFound {
+		err = parse.BadTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
+			model.MaxPathBytes)
+	}
+	e := render.ClientError(err)
+	c.Failed = e.Code
+	c.Route.Metrics.CountError(string(e.Code))
+	if e.Code == model.CodeInternal || e.Code == model.CodeCorrupt {
+		c.Env.Config.Logger.Error("http request failed", "request_id", string(c.RequestID),
+			"route", c.Route.Pattern, "code", string(e.Code), "error", err.Error())
+	}
+	c.SetConsistencyHeader(e.Details[model.DetailConsistency] == model.ConsistencyUnchecked)
+	c.Scratch = render.AppendError(c.Scratch[:0], e, c.RequestID)
+	render.WriteError(&c.HTTP.Response, e, c.Scratch)
+}
+
+// AnswerJSON answers with c.Scratch as JSON.
+func (c *Call) AnswerJSON(status int) {
+	c.HTTP.Response.SetStatusCode(status)
+	c.HTTP.Response.Header.SetContentTypeBytes(render.TypeJSON)
+	c.HTTP.Response.SetBody(c.Scratch)
+}
+
+// Context returns a context that gives the gateway d for this request.
+func (c *Call) Context(d time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.BaseContext(), d)
+}
+
+// AppendRequestID appends a unique request id: this process's random prefix and a counter.
+func (s *Env) AppendRequestID(dst []byte) []byte {
+	dst = append(dst, s.idPrefix...)
+	return strconv.AppendUint(dst, s.requests.Add(1), 16)
+}

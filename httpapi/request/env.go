@@ -1,0 +1,70 @@
+package request
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"sync/atomic"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/httpapi/admission"
+	"tiercel/httpapi/backend"
+	"tiercel/httpapi/meters"
+	"tiercel/internal/credit"
+)
+
+// LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
+const linkTurns = 24
+
+// Env is what the requests of one server share. A streamed response may keep it after its call has ended.
+type Env struct {
+	Config  backend.Config
+	Gateway backend.Gateway
+	Meters  *meters.Metrics
+	Traffic meters.Traffic
+	Base    context.Context // of every request; ended when a shutdown gives up
+
+	Gets, SmallPuts SharedTimeout
+
+	idPrefix string
+	requests atomic.Uint64
+	InFlight atomic.Int64 // for the metrics; gate has the limits
+	Streams  atomic.Int64 // large buffers that streamed responses hold
+	Stopping atomic.Bool  // each connection ends after its next answer
+
+	Gate      *admission.Gate
+	Batches   *Memory      // for batches and the start of their answers
+	Spooled   *Memory      // on disk, for the rest
+	anonymous *Memory      // for the bodies of requests without verified credentials
+	LinkTurns *credit.Pool // one for each call of another cluster that holds content
+}
+
+// NewEnv applies the defaults of cfg and registers the metrics of requests.
+func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
+	s := &Env{Config: cfg.WithDefaults(), Gateway: gw, Base: base, idPrefix: newIDPrefix()}
+	short := s.Config.Crowded
+	s.Config.Crowded = func() bool {
+		return s.Gate.Crowded() || s.Batches.short() || s.Spooled.short() || short()
+	}
+	s.Meters = meters.New(s.Config.Registry)
+	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests), credit.NewPool(linkTurns)
+	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
+	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
+	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
+	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))
+	return s
+}
+
+func newIDPrefix() string {
+	var b [5]byte
+	_, _ = rand.Read(b[:]) // never fails (crypto/rand)
+	return hex.EncodeToString(b[:]) + "-"
+}
+
+// closeIfStopping ends a connection after this answer if BeginShutdown was called.
+func (s *Env) closeIfStopping(ctx *fasthttp.RequestCtx) {
+	if s.Stopping.Load() {
+		ctx.SetConnectionClose()
+	}
+}

@@ -1,0 +1,87 @@
+package request
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+)
+
+// MaxJSONBytes bounds a JSON request body.
+const MaxJSONBytes = 64 << 10
+
+// ReadObject reads the JSON body of a request.
+func (c *Call) ReadObject(known ...string) (parse.Object, error) {
+	text, err := c.ReadJSON()
+	if err != nil {
+		return nil, err
+	}
+	return parse.DecodeObject(text, known...)
+}
+
+// ReadOptionalObject does the same for a request that may have no body.
+func (c *Call) ReadOptionalObject(known ...string) (parse.Object, error) {
+	text, err := c.ReadJSON()
+	if err != nil || len(bytes.TrimSpace(text)) == 0 {
+		return parse.Object{}, err
+	}
+	return parse.DecodeObject(text, known...)
+}
+
+// ReadJSON reads a body that should be JSON.
+func (c *Call) ReadJSON() ([]byte, error) {
+	if err := c.ExpectJSON(); err != nil {
+		return nil, err
+	}
+	size, err := c.BodySize()
+	if err != nil {
+		return nil, err
+	}
+	b := c.OpenBody(size)
+	text, err := io.ReadAll(io.LimitReader(b, MaxJSONBytes+1))
+	b.Close()
+	switch fault := b.Failure(); {
+	case fault != nil:
+		return nil, fault
+	case err != nil:
+		return nil, err
+	case len(text) > MaxJSONBytes:
+		return nil, errJSONTooLarge()
+	}
+	c.auditBody = text
+	return text, nil
+}
+
+// ExpectJSON refuses a JSON body by its declared size or type.
+func (c *Call) ExpectJSON() error {
+	size, err := c.BodySize()
+	if err != nil {
+		return err
+	}
+	if size > MaxJSONBytes {
+		return errJSONTooLarge()
+	}
+	return c.ReadPlainContent()
+}
+
+func errJSONTooLarge() error {
+	return model.Errorf(model.CodeTooLarge, "read body", "the JSON body may have at most %d bytes", MaxJSONBytes)
+}
+
+// AnswerValue writes a value as the JSON answer.
+func (c *Call) AnswerValue(v any) error { return c.AnswerValueAs(fasthttp.StatusOK, v) }
+
+// AnswerValueAs answers with status and v as JSON.
+func (c *Call) AnswerValueAs(status int, v any) error {
+	body, err := json.Marshal(v)
+	if err != nil {
+		return model.Errorf(model.CodeInternal, "answer", "the answer cannot be written: %w", err)
+	}
+	c.Scratch = append(append(c.Scratch[:0], body...), '\n')
+	c.AnswerJSON(status)
+	return nil
+}

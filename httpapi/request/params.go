@@ -1,0 +1,36 @@
+package request
+
+import (
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+)
+
+// FilePath returns the tenant and the path of a request's file.
+func (c *Call) FilePath(check func(string) error) (tenant, path string, err error) {
+	if path, err = parse.DecodePath(c.Path[len(BasePath)+len("/files"):], check); err != nil {
+		return "", "", err
+	}
+	c.longPath = len(path) > model.MaxPathBytes
+	if !c.HTTP.IsGet() && !c.HTTP.IsHead() {
+		if err := parse.CheckWritable(path); err != nil {
+			return "", "", err
+		}
+	}
+	tenant, err = parse.Tenant(c.Headers.Tenant)
+	return tenant, path, err
+}
+
+// Limit returns the query parameter "limit", from 1 to most, or usual if it is absent.
+func (c *Call) Limit(usual, most uint32) (uint32, error) {
+	text, given := c.Params["limit"]
+	if !given {
+		return usual, nil
+	}
+	limit, err := strconv.ParseUint(text, 10, 32)
+	if err != nil || limit < 1 || limit > uint64(most) {
+		return 0, parse.BadQuery("the limit %q must be a number from 1 to %d", parse.Clip(text), most)
+	}
+	return uint32(limit), nil
+}

@@ -1,0 +1,41 @@
+package request
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// SharedTimeout gives requests that begin at about the same time one context, so that they need no timer each.
+type SharedTimeout struct {
+	current atomic.Pointer[context.Context]
+}
+
+// after returns a context that ends between d and d+d/32 after now.
+func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Duration) context.Context {
+	if c := t.current.Load(); c != nil {
+		if deadline, _ := (*c).Deadline(); deadline.Sub(now) >= d {
+			return *c
+		}
+	}
+	c, cancel := context.WithDeadline(base, now.Add(d+d/32))
+	context.AfterFunc(c, cancel) // no single request may end it
+	t.current.Store(&c)
+	return c
+}
+
+// SharedContext is Call.Context for frequent requests that leave no work behind which must be cancelled. All users of
+// one SharedTimeout pass the same d. A revocation does not end it; it ends the request's body and its connection.
+func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) (context.Context, context.CancelFunc) {
+	return t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d)
+}
+
+// ForRequest is after, but a traced request, which has a base of its own, gets a context of its own.
+func (t *SharedTimeout) ForRequest(
+	s *Env, base context.Context, now time.Time, d time.Duration,
+) (context.Context, context.CancelFunc) {
+	if base != s.Base {
+		return context.WithTimeout(base, d)
+	}
+	return t.after(base, now, d), func() {}
+}

@@ -1,0 +1,185 @@
+package uploads
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/internal/credit"
+	"tiercel/internal/multipart"
+	"tiercel/messages"
+)
+
+const opComplete = "complete upload"
+
+// completion is a POST /uploads/{id}/complete: what the client says of the whole file.
+type completion struct {
+	*request.Call
+	tenant, target string
+	size           uint64
+	crc            *uint32 // nil: not given
+	sha256         []byte  // empty: not given
+	cond           files.WriteConditions
+}
+
+// Complete makes a file of the parts, without copying them, and answers with its receipt. A repeat gets the
+// receipt again.
+func Complete(c *request.Call) error {
+	m, err := readCompletion(c)
+	if err != nil {
+		return err
+	}
+	timeout := c.Env.Config.RequestTimeout
+	if len(m.sha256) > 0 {
+		timeout = files.PutTime(c, int64(m.size))
+	}
+	ctx, cancel := c.Context(timeout)
+	defer cancel()
+	u, id, err := requestedUpload(c)
+	if err != nil {
+		return err
+	}
+	row, err := u.Complete(ctx, multipart.Completion{
+		Path: m.target, ID: id,
+		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
+			return m.choose(ctx, u, file, stored)
+		},
+		Verify: func(file *messages.ListedFile) error { return m.verify(ctx, multipart.Parts{file}) },
+	})
+	if lost := multipart.LostPart(err); lost != 0 {
+		return errPartMissing(int(lost), "was lost with its worker")
+	}
+	if err != nil {
+		return err
+	}
+	return files.AnswerReceipt(c, m.target, m.locate(ctx, row))
+}
+
+// locate adds the replicas of the file, if they can be found. The file is stored in any case.
+func (m *completion) locate(ctx context.Context, row *messages.FileRow) *messages.PutReply {
+	stat, err := files.StatVersion(ctx, m.Env.Gateway, m.tenant, m.target, row.VersionID(), true)
+	switch {
+	case err == nil && stat.Row.Version == row.Version:
+		return &messages.PutReply{
+			Row: stat.Row, Volumes: stat.Volumes, ReplicationFactor: stat.ReplicationFactor,
+			CopiesWanted: stat.CopiesWanted, EpochGeneration: stat.EpochGeneration, EpochTerm: stat.EpochTerm,
+		}
+	case err == nil && !stat.Unchecked || model.CodeOf(err) == model.CodeNotFound:
+		return &messages.PutReply{Row: row, Placement: "replaced"}
+	}
+	return &messages.PutReply{Row: row, Placement: "unknown"}
+}
+
+func readCompletion(c *request.Call) (*completion, error) {
+	if c.Headers.Checksum != nil || c.Headers.Tier != nil || len(c.Headers.Meta) > 0 {
+		return nil,
+			parse.BadHeader("checksums of the file belong in the body; tier and metadata belong to POST /uploads")
+	}
+	obj, err := c.ReadObject("path", "size_bytes", "checksum_crc32c", "sha256")
+	if err != nil {
+		return nil, err
+	}
+	m := &completion{Call: c}
+	if m.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return nil, err
+	}
+	if m.target, err = obj.Path("path", model.CheckPath); err != nil {
+		return nil, err
+	}
+	if m.size, err = obj.Count("size_bytes"); err != nil || obj["size_bytes"] == nil {
+		return nil, parse.BadJSON("the field \"size_bytes\" must be the size of the whole file")
+	}
+	if obj["checksum_crc32c"] != nil {
+		text, _ := obj["checksum_crc32c"].(string)
+		sum, err := parse.Checksum([]byte(text))
+		if m.crc = &sum; err != nil {
+			return nil, parse.BadJSON("the field \"checksum_crc32c\" must be the base64 of 4 bytes")
+		}
+	}
+	if obj["sha256"] != nil {
+		text, _ := obj["sha256"].(string)
+		if m.sha256, err = hex.DecodeString(text); err != nil || len(m.sha256) != sha256.Size {
+			return nil, parse.BadJSON("the field \"sha256\" must have 64 hexadecimal digits, as sha256sum prints them")
+		}
+	}
+	m.cond, err = files.ReadWriteConditions(&c.Headers, true)
+	return m, err
+}
+
+// choose returns the parts 1, 2, 3 and so on, until they reach the size of the file.
+func (m *completion) choose(
+	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts multipart.Parts,
+) (multipart.Parts, error) {
+	if begun := u.Record.Meta[metaTarget]; begun != m.target {
+		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for the path %s", begun)
+	}
+	n := 0
+	for size := uint64(0); n == 0 || size < m.size; n++ {
+		if n == len(parts) || parts[n].Path != u.PartPath(multipart.PartName(int32(n+1))) {
+			return nil, errPartMissing(n+1, "has not arrived")
+		}
+		size += parts[n].Row.SizeBytes
+	}
+	if err := m.verify(ctx, parts[:n]); err != nil {
+		return nil, err
+	}
+	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
+	file.Conditions = m.cond.Message()
+	return parts[:n], err
+}
+
+func errPartMissing(number int, why string) error {
+	return model.Errorf(model.CodeConflict, opComplete, "part %d %s; send it, and complete again", number, why).
+		With("missing_part", strconv.Itoa(number))
+}
+
+// verify returns a conflict if the pieces are not the file that the client describes.
+func (m *completion) verify(ctx context.Context, pieces multipart.Parts) error {
+	differs := func(field string, found any) error {
+		return model.Errorf(model.CodeConflict, opComplete, "the parts do not form this file: their %s is %v; "+
+			"GET /uploads/{id} shows what has arrived", field, found)
+	}
+	switch size, crc := pieces.Sum(); {
+	case size != m.size:
+		return differs("size_bytes", size)
+	case m.crc != nil && *m.crc != crc:
+		return differs("checksum_crc32c", string(parse.AppendChecksum(nil, crc)))
+	case len(m.sha256) == 0:
+		return nil
+	}
+	sum, err := m.hash(ctx, pieces)
+	if errors.Is(err, files.ErrVersionGone) {
+		return multipart.ErrReplaced
+	}
+	if err == nil && !bytes.Equal(sum, m.sha256) {
+		err = differs("sha256", hex.EncodeToString(sum))
+	}
+	return err
+}
+
+// hash reads the pieces and returns their SHA-256.
+func (m *completion) hash(ctx context.Context, pieces multipart.Parts) (digest []byte, err error) {
+	held := request.Share{Of: m.Env.Batches, Owner: m.tenant, Part: credit.Shared}
+	defer held.Close()
+	if err := held.Take(files.AlignBytes); err != nil {
+		return nil, err
+	}
+	sum, buf := sha256.New(), make([]byte, files.AlignBytes)
+	for _, p := range pieces {
+		src := &files.Source{Gateway: m.Env.Gateway, Tenant: m.tenant, Path: p.Path, Row: p.Row}
+		for at, size := int64(0), int64(p.Row.SizeBytes); at < size; at += int64(len(buf)) {
+			if buf, err = src.Read(ctx, at, size, files.AlignBytes, buf[:0]); err != nil {
+				return nil, err
+			}
+			sum.Write(buf)
+		}
+	}
+	return sum.Sum(nil), nil
+}

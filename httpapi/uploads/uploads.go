@@ -1,0 +1,228 @@
+package uploads
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/files"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/internal/multipart"
+	"tiercel/messages"
+)
+
+const (
+	// uploadMark begins the names of these uploads. Those of S3 and of links have other names.
+	uploadMark = "up"
+	// metaTarget is the entry of a record that has the path of the file.
+	metaTarget = model.MetaTarget
+	// metaSHA256 is the entry of a part that has its verified digest.
+	metaSHA256 = model.MetaHidden + "sha256"
+	// uploadsPerPage is small because the parts of each listed upload are summed up.
+	uploadsPerPage = 50
+)
+
+// An upload id is the name and the version of the record. The same Idempotency-Key gives the same name again after an
+// upload has ended, but never the same id.
+var uploadID = regexp.MustCompile(`^(` + uploadMark + `[0-9a-f]{32})-[0-9]{1,20}$`)
+
+// uploadNamed returns a resumable upload. Its record has the tier, type and metadata of the file.
+func uploadNamed(c *request.Call, tenant, name string) *multipart.Upload {
+	return &multipart.Upload{Store: c.Env.Gateway, Log: c.Env.Config.Logger, Tenant: tenant, Name: name,
+		OnlyNewParts: true}
+}
+
+func idOfUpload(name string, record *messages.FileRow) string {
+	return name + "-" + strconv.FormatUint(record.Version, 10)
+}
+
+func describeUpload(ctx context.Context, u *multipart.Upload) (api.Upload, error) {
+	a := api.Upload{
+		UploadID: idOfUpload(u.Name, u.Record), Path: u.Record.Meta[metaTarget], Tier: int(u.Record.Tier),
+		StartedAt: render.Timestamp(u.Record.ModifiedUnixMs),
+	}
+	parts, _, err := u.Parts(ctx, "", multipart.AllParts)
+	for _, part := range parts {
+		a.SizeBytes += int64(part.Row.SizeBytes)
+		a.Parts = append(a.Parts, describePart(part.Path, part.Row))
+	}
+	return a, err
+}
+
+func describePart(at string, row *messages.FileRow) api.UploadPart {
+	number, _ := strconv.Atoi(path.Base(at)) // only PutPart names these files
+	return api.UploadPart{
+		Number: number, SizeBytes: int64(row.SizeBytes), ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
+		SHA256: row.Meta[metaSHA256],
+	}
+}
+
+// requestedUpload returns the upload that the request names, and its id. It does not look it up.
+func requestedUpload(c *request.Call) (u *multipart.Upload, id string, err error) {
+	tenant, err := parse.Tenant(c.Headers.Tenant)
+	if err != nil {
+		return nil, "", err
+	}
+	id, _, _ = strings.Cut(string(c.Path[len(request.BasePath+"/uploads/"):]), "/")
+	match := uploadID.FindStringSubmatch(id)
+	if match == nil {
+		return nil, "", parse.BadTarget("%q is not an upload id; GET /uploads lists them", parse.Clip(id))
+	}
+	u = uploadNamed(c, tenant, match[1])
+	u.Owns = func(record *messages.FileRow) bool { return idOfUpload(u.Name, record) == id }
+	return u, id, nil
+}
+
+// findUpload returns the upload that the request names, or not_found.
+func findUpload(c *request.Call) (*multipart.Upload, error) {
+	u, _, err := requestedUpload(c)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	return u, u.Find(ctx)
+}
+
+// Begin answers POST /uploads: 201 with a new upload, or 200 with the one that has the same path and key.
+func Begin(c *request.Call) error {
+	req, err := readBegin(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
+	u := uploadNamed(c, req.Tenant, uploadMark+hex.EncodeToString(name[:16]))
+	if req.Tier == model.TierUnset { // the record gets the tier of the file, so one that cannot be written fails now
+		status, err := c.Env.Gateway.Cluster(ctx)
+		if err != nil {
+			return err
+		}
+		req.Placed, _ = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.Path)
+	}
+	created, err := u.Begin(ctx, *req)
+	if err != nil {
+		return err
+	}
+	if r := u.Record; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType ||
+		!maps.Equal(r.Meta, req.Meta) {
+		id := idOfUpload(u.Name, r)
+		return model.Errorf(model.CodeConflict, "begin upload", "the upload %s has this path and Idempotency-Key, but "+
+			"another tier, type or metadata; abort it, or take another key", id).With("upload_id", id)
+	}
+	a, err := describeUpload(ctx, u)
+	switch {
+	case err != nil:
+		return err
+	case created:
+		return c.AnswerValueAs(fasthttp.StatusCreated, a)
+	}
+	return c.AnswerValue(a)
+}
+
+// readBegin returns the path of the file, and the attributes of the record.
+func readBegin(c *request.Call) (req *model.PutRequest, err error) {
+	req = &model.PutRequest{Path: c.Params["path"]}
+	if err := cmp.Or(model.CheckPath(req.Path), parse.CheckWritable(req.Path)); err != nil {
+		return nil, parse.BadQuery("the parameter \"path\": %s", parse.MessageOf(err))
+	}
+	if req.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
+		return nil, err
+	}
+	size, err := c.BodySize()
+	switch err = cmp.Or(err, files.ReadAttributes(c, req)); {
+	case err != nil:
+		return nil, err
+	case size != 0:
+		return nil, parse.BadHeader("this request has no body; send the content with PUT /uploads/{id}?part=1")
+	case c.Headers.Conditional() || req.Checksum != nil || len(c.Digests) > 0:
+		return nil, parse.BadHeader("conditions and checksums of the file belong to POST /uploads/{id}/complete")
+	}
+	// The file gets MetaUpload in place of metaTarget. It must fit then, too.
+	const longestID = 64
+	meta := model.DecodeMeta(req.Meta)
+	for _, target := range []string{strings.Repeat("x", longestID), req.Path} {
+		meta.Set(metaTarget, target)
+		if req.Meta, err = parse.EncodeMeta(&meta); err != nil {
+			return nil, parse.BadHeader("the path of an upload counts as metadata, and %s", parse.MessageOf(err))
+		}
+	}
+	return req, nil
+}
+
+// Show answers GET /uploads/{id}.
+func Show(c *request.Call) error {
+	u, err := findUpload(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	a, err := describeUpload(ctx, u)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(a)
+}
+
+// List answers GET /uploads.
+func List(c *request.Call) (err error) {
+	req := &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Prefix: model.UploadsDir + uploadMark, Limit: uploadsPerPage,
+	}
+	req.Tenant, err = parse.Tenant(c.Headers.Tenant)
+	if err == nil && c.Params["cursor"] != "" {
+		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, req.Prefix, "")
+	}
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	page, err := c.Env.Gateway.List(ctx, req)
+	if err != nil {
+		return err
+	}
+	list := api.UploadList{Uploads: make([]api.Upload, len(page.Files))}
+	for i, f := range page.Files {
+		u := uploadNamed(c, req.Tenant, path.Base(f.Path))
+		u.Record = f.Row
+		if list.Uploads[i], err = describeUpload(ctx, u); err != nil {
+			return err
+		}
+		list.Uploads[i].Parts = nil
+	}
+	if page.Next != "" {
+		list.NextCursor = parse.EncodeCursor(req.Tenant, req.Prefix, "", page.Next)
+	}
+	return c.AnswerValue(list)
+}
+
+// Abort answers DELETE /uploads/{id}: 204.
+func Abort(c *request.Call) error {
+	u, err := findUpload(c)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	defer cancel()
+	if err := u.Abort(ctx); err != nil {
+		return err
+	}
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return nil
+}
