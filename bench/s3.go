@@ -90,7 +90,8 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 	}
 	inParts := putInParts(objects, int(size/s3PartBytes), s3[:s3PartConnections])
 	once := func(conns []*conn, op operation) loop { return loop{conns: conns[:1], count: 1, op: op} }
-	if _, err := r.row(ctx, w, "put "+sizeName(size)+", S3 in parts", once(rest, whole), once(s3, inParts)); err != nil {
+	name := "put " + sizeName(size) + ", S3 in parts"
+	if _, err := r.row(ctx, w, name, once(rest, whole), once(s3, inParts)); err != nil {
 		return err
 	}
 	back := func(s *fileSet) operation {
