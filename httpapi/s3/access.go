@@ -2,8 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"strconv"
-	"strings"
 	"time"
 
 	"tiercel/cluster/model"
@@ -89,7 +87,7 @@ func (r *request) authorize() (err error) {
 		return errNoBucket(r.bucket)
 	case owner != "" && owner != r.Tenant:
 		return s3err.AccessDenied
-	case r.op.access == copiesObject:
+	case r.op.access == copiesObject && r.source == nil:
 		return r.authorizeSource()
 	}
 	return nil
@@ -182,65 +180,4 @@ func (r *request) applyPolicy(action, versionAction string, o *object) (granted 
 		return false, s3err.AccessDenied
 	}
 	return false, s3err.Denied("the policy of the bucket denies %s on %s", attempt.Action, attempt.Resource)
-}
-
-// factFields has the header that each of these keys of a condition stands for.
-var factFields = map[string]string{
-	policy.KeyACL: fieldACL, policy.KeyMetadataDirective: "x-amz-metadata-directive",
-	policy.KeyStorageClass: fieldStorageClass,
-}
-
-// fact returns the value that a key of a condition has for a request about an object.
-func (r *request) fact(key string, o *object) (value string, found bool, err error) {
-	listing := r.op.action == listBucket || r.op.action == listVersions
-	switch key {
-	case policy.KeySourceIP:
-		return r.http.RemoteIP().String(), true, nil
-	case policy.KeySecureTransport:
-		return strconv.FormatBool(r.http.IsTLS()), true, nil
-	case policy.KeyReferer:
-		value = string(r.http.Referer())
-	case policy.KeyUserAgent:
-		value = string(r.http.UserAgent())
-	case policy.KeyPrefix:
-		return r.param("prefix"), listing, nil
-	case policy.KeyDelimiter:
-		return r.param("delimiter"), listing, nil
-	case policy.KeyMaxKeys:
-		return cmp.Or(r.param("max-keys"), strconv.Itoa(maxListed)), listing, nil
-	case policy.KeyVersionID:
-		value = o.version
-	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
-		if source, bad := parseSource(r.field(fieldCopySource)); bad == nil {
-			value = source.bucket + "/" + source.key
-		}
-	default:
-		if field, known := factFields[key]; known {
-			value = r.field(field)
-			break
-		}
-		return r.tagFact(key, o)
-	}
-	return value, value != "", nil
-}
-
-func (r *request) tagFact(key string, o *object) (value string, found bool, err error) {
-	var all tags
-	name, requested := strings.CutPrefix(key, policy.KeyRequestTag)
-	switch {
-	case requested && r.op.action == putObjectTags:
-		if err = r.openBody(); err == nil {
-			all, err = r.tagsInBody(maxObjectTags)
-		}
-	case requested:
-		all, err = parseTags(r.field(fieldTagging))
-	case o.key != "":
-		name = strings.TrimPrefix(key, policy.KeyExistingTag)
-		row, unknown := r.stat(o)
-		if all = storedTags(metaTags.In(row.GetMeta())); !isNotFound(unknown) {
-			err = unknown
-		}
-	}
-	value, found = all[name]
-	return value, found, err
 }

@@ -15,6 +15,8 @@ import (
 	"tiercel/httpapi/s3/signature"
 )
 
+const fieldBodyHash = "x-amz-content-sha256"
+
 // content is a body on its way into the store. It computes the sums that S3 keeps, and withholds the last bytes of a
 // body that does not match the sums that its client sent.
 type content struct {
@@ -81,8 +83,11 @@ func (r *request) newContent() (c *content, err error) {
 		c.body = r.form.File
 		return c, nil
 	}
-	if r.op.body != bodyContent && strings.HasPrefix(r.field("x-amz-content-sha256"), "STREAMING-") {
+	if r.op.body != bodyContent && strings.HasPrefix(r.field(fieldBodyHash), "STREAMING-") {
 		return nil, s3err.InvalidRequest("The value of x-amz-content-sha256 header is invalid.")
+	}
+	if hash := r.field(fieldBodyHash); hash != "" && hash != "UNSIGNED-PAYLOAD" {
+		r.http.Request.Header.Set(fieldBodyHash, hash) // it also counts if it is in the query
 	}
 	payload, err := signature.OpenPayload(r.front.Body(), &r.http.Request.Header, r.signed)
 	if err != nil {

@@ -48,8 +48,9 @@ func (r *request) copyObject() (err error) {
 	}
 	row, err := c.copy()
 	// Sharing fails if the source is replaced before the copy is committed. Copying its bytes does not.
-	for try := 1; try < copyTries && (changed(err) || isNotFound(err) && r.source.row != nil); try++ {
-		if c.shares, err = try < 2, r.authorizeSource(); err == nil {
+	for try := 1; try < copyTries && (changed(err) || isNotFound(err)); try++ {
+		c.shares, r.source = try < 2, nil
+		if err = r.authorize(); err == nil {
 			row, err = c.copy()
 		}
 	}

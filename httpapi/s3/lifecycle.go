@@ -6,6 +6,9 @@ import (
 	"tiercel/messages"
 )
 
+// Terraform waits until a response repeats this header. Only its default is accepted, and sizes are not considered.
+const fieldMinimumSize, defaultMinimumSize = "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K"
+
 func (r *request) getLifecycle() error {
 	dir := "/" + r.bucket + "/"
 	rules, err := r.Store.Lifecycle(r.ctx, r.Tenant, dir)
@@ -16,6 +19,7 @@ func (r *request) getLifecycle() error {
 	if len(config.Rules) == 0 {
 		return r.errNotConfigured("NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	}
+	r.setHeader(fieldMinimumSize, defaultMinimumSize)
 	return r.reply("LifecycleConfiguration", config)
 }
 
@@ -26,6 +30,10 @@ func (r *request) changeLifecycle() (err error) {
 	}
 	var config []bucketRule
 	if r.method == http.MethodPut {
+		if size := r.field(fieldMinimumSize); size != "" && size != defaultMinimumSize {
+			return unsupportedRule(fieldMinimumSize + ": " + size)
+		}
+		r.setHeader(fieldMinimumSize, defaultMinimumSize)
 		if config, err = parseLifecycle(r.document); err != nil {
 			return err
 		}

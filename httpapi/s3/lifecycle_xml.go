@@ -82,6 +82,9 @@ func badRule(format string, args ...any) error {
 // parseLifecycle returns the rules of a configuration. It rejects every element that it would not enforce.
 func parseLifecycle(text []byte) ([]bucketRule, error) {
 	var config lifecycleConfiguration
+	if err := checkShape(text, maxElements); err != nil {
+		return nil, err
+	}
 	if err := checkElements(xml.NewDecoder(bytes.NewReader(text)), ""); err != nil {
 		return nil, err
 	}

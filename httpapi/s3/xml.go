@@ -3,6 +3,7 @@ package s3
 import (
 	"bytes"
 	"encoding/xml"
+	"io"
 	"net/http"
 	"time"
 
@@ -15,7 +16,46 @@ const namespace = "http://s3.amazonaws.com/doc/2006-03-01/"
 // decode reads the body, an XML document whose root has this name.
 func (r *request) decode(root string, into any) error { return decodeXML(r.document, root, into) }
 
+// Limits on a document, so that its decoded form is not many times its size.
+const (
+	maxElements   = 16_000
+	maxDepth      = 16
+	maxAttributes = 8
+	maxTagBytes   = 32 << 10 // of a tag and the text after it
+)
+
+// checkShape rejects a document that is malformed or beyond the limits.
+func checkShape(text []byte, elements int) error {
+	for tag := range bytes.SplitSeq(text, []byte("<")) {
+		if len(tag) > maxTagBytes {
+			return s3err.MalformedXML
+		}
+	}
+	for d, depth := xml.NewDecoder(bytes.NewReader(text)), 0; ; {
+		token, err := d.RawToken()
+		if err == io.EOF {
+			return nil
+		}
+		start, opens := token.(xml.StartElement)
+		if _, closes := token.(xml.EndElement); closes {
+			depth = max(depth-1, 0)
+		} else if opens {
+			depth, elements = depth+1, elements-1
+		}
+		if err != nil || depth > maxDepth || elements < 0 || len(start.Attr) > maxAttributes {
+			return s3err.MalformedXML
+		}
+	}
+}
+
 func decodeXML(text []byte, root string, into any) error {
+	elements := maxElements
+	if root == "CompleteMultipartUpload" {
+		elements = 6 * maxParts
+	}
+	if err := checkShape(text, elements); err != nil {
+		return err
+	}
 	for d := xml.NewDecoder(bytes.NewReader(text)); ; {
 		token, err := d.Token()
 		start, isRoot := token.(xml.StartElement)

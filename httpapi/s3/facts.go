@@ -1,0 +1,110 @@
+package s3
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"tiercel/httpapi/s3/policy"
+)
+
+// fact returns the value that a key of a condition has for a request about an object.
+func (r *request) fact(key string, o *object) (value string, found bool, err error) {
+	listing, copies := r.op.action == listBucket || r.op.action == listVersions, r.op.access == copiesObject
+	switch key {
+	case policy.KeySourceIP:
+		return r.http.RemoteIP().String(), true, nil
+	case policy.KeySecureTransport:
+		return strconv.FormatBool(r.http.IsTLS()), true, nil
+	case policy.KeyReferer:
+		value = string(r.http.Referer())
+	case policy.KeyUserAgent:
+		value = string(r.http.UserAgent())
+	case policy.KeyPrefix:
+		return r.param("prefix"), listing, nil
+	case policy.KeyDelimiter:
+		return r.param("delimiter"), listing, nil
+	case policy.KeyMaxKeys:
+		return cmp.Or(r.param("max-keys"), strconv.Itoa(maxListed)), listing, nil
+	case policy.KeyVersionID:
+		value, err = r.versionFact(o)
+	case policy.KeyACL:
+		value, err = r.aclFact()
+	case policy.KeyStorageClass:
+		value = r.field(fieldStorageClass)
+	case policy.KeyMetadataDirective:
+		return r.field("x-amz-metadata-directive"), copies && r.field("x-amz-metadata-directive") != "", nil
+	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
+		if source, bad := parseSource(r.field(fieldCopySource)); bad == nil && copies {
+			value = source.bucket + "/" + source.key
+		}
+	default:
+		return r.tagFact(key, o)
+	}
+	return value, value != "", err
+}
+
+func (r *request) tagFact(key string, o *object) (value string, found bool, err error) {
+	var all tags
+	name, requested := strings.CutPrefix(key, policy.KeyRequestTag)
+	switch {
+	case requested && r.op.action == putObjectTags:
+		if err = r.openBody(); err == nil {
+			all, err = r.tagsInBody(maxObjectTags)
+		}
+	case requested && r.op.name == "CopyObject" && r.field("x-amz-tagging-directive") != "REPLACE":
+		if r.source == nil {
+			err = r.authorizeSource()
+		}
+		if err == nil { // the copy gets the tags of its source
+			all, err = r.tagsOf(r.source)
+		}
+	case requested:
+		all, err = parseTags(r.field(fieldTagging))
+	case o.key != "":
+		name = strings.TrimPrefix(key, policy.KeyExistingTag)
+		all, err = r.tagsOf(o)
+	}
+	value, found = all[name]
+	return value, found, err
+}
+
+// tagsOf returns the tags of an object. One that does not exist has none.
+func (r *request) tagsOf(o *object) (tags, error) {
+	row, err := r.stat(o)
+	if isNotFound(err) {
+		return nil, nil
+	}
+	return storedTags(metaTags.In(row.GetMeta())), err
+}
+
+// versionFact returns the id of the version that a request names, as listings show it. A version has other spellings.
+func (r *request) versionFact(o *object) (string, error) {
+	if o.version == "" {
+		return "", nil
+	}
+	row, err := r.stat(o)
+	switch {
+	case isNotFound(err):
+		return cmp.Or(markerIn(err), o.version), nil
+	case err != nil:
+		return "", err
+	}
+	return versionName(row), nil
+}
+
+// aclFact returns the canned ACL of a request, or the one that is equal to the ACL in its body.
+func (r *request) aclFact() (string, error) {
+	canned := r.field(fieldACL)
+	if canned != "" || r.method != http.MethodPut || !strings.HasSuffix(r.op.route, "?acl") {
+		return canned, nil
+	}
+	if err := r.openBody(); err != nil {
+		return "", err
+	}
+	if public, err := r.aclInRequest(nil); !public {
+		return "private", err
+	}
+	return publicRead, nil
+}
