@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -65,7 +66,7 @@ func TestBackup_StreamsTheSnapshotAndNamesItsIndex(t *testing.T) {
 	assert.Equal(t, "2", r.header.Get("X-Backup-Generation"))
 	assert.Equal(t, "c-1", r.header.Get("X-Cluster-Id"))
 	assert.Equal(t, "345678", r.header.Get("Content-Length"))
-	assert.Zero(t, w.server.env.InFlight.Load())
+	assert.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 
 	wantError(t, w.do("GET", backupURL+"?from=1", nil), 400, "invalid_argument")
 	w.gw.backup.gone = 1

@@ -295,7 +295,7 @@ func TestHostile_PipelinedRequestsWhoseAnswersNobodyReadsAreCutOff(t *testing.T)
 	assert.Less(t, <-sent, 100_000, "everything was taken in")
 	w.client.CloseIdleConnections()
 	assert.Eventually(t, func() bool { return w.server.connections() == 0 }, longEnough, 5*time.Millisecond)
-	assert.Zero(t, w.server.env.InFlight.Load())
+	assert.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 }
 
 func TestHostile_ExpectIsNoWayAroundTheChecks(t *testing.T) {

@@ -70,7 +70,7 @@ func TestErrors_APanicIsAnsweredAndTheServerGoesOn(t *testing.T) {
 	w.gw.onStat = func(string) error { panic("secret") }
 	e := wantError(t, w.get("/a"), 500, "internal")
 	assert.NotContains(t, e.Error.Message, "secret")
-	assert.Zero(t, w.server.env.InFlight.Load())
+	assert.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 	assert.Equal(t, 200, w.do("GET", "http://tiercel/healthz", nil).status)
 }
 
@@ -243,6 +243,6 @@ func TestExpect_RefusesBeforeTheBodyAndOtherwiseAsksForIt(t *testing.T) {
 	_, err = conn.Write(pattern(10000))
 	require.NoError(t, err)
 	assert.Equal(t, 201, readReply(t, br, "PUT").status)
-	assert.Zero(t, w.server.env.InFlight.Load())
+	assert.Eventually(t, func() bool { return w.server.env.InFlight.Load() == 0 }, longEnough, time.Millisecond)
 	assert.Equal(t, pattern(10000), w.get("/a").body)
 }

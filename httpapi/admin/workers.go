@@ -204,14 +204,3 @@ func ReleaseBrake(c *request.Call) error {
 	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
 	return nil
 }
-
-// newWorkerReport returns what the API shows of a report; nil: there is none.
-func newWorkerReport(m *messages.CapacityReport) (r api.WorkerReport) {
-	if m == nil {
-		return r
-	}
-	r.TotalBytes = new(int64(m.TotalBytes))
-	r.UsedBytes = new(int64(m.UsedBytes))
-	r.FreeBytes = new(int64(m.WritableBytes))
-	return r
-}

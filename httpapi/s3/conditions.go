@@ -98,7 +98,7 @@ func parseRange(header string, size uint64) (s span, ok bool, err error) {
 	case badFirst == nil && last == "":
 		to = size
 	case badFirst != nil || badLast != nil || to < from:
-		return s, false, nil
+		return s, false, nil //nolint:nilerr // S3 ignores a malformed range
 	}
 	if from >= size {
 		return s, false, s3err.New(http.StatusRequestedRangeNotSatisfiable, "InvalidRange",

@@ -87,7 +87,7 @@ func (r *request) list(of messages.List_Of, after, afterVersion string, withOwne
 		Limit: uint32(p.most), Of: of, DirectoryFile: directoryFile,
 	}
 	if p.Name, p.MaxKeys = r.bucket, p.most; p.most == 0 || model.CheckStoredPrefix(req.Prefix) != nil {
-		return p, nil // no key can match
+		return p, nil //nolint:nilerr // no key can match
 	}
 	if req.AfterVersion, err = r.resumeBelow(&p.listing, after, afterVersion); err != nil {
 		return p, err

@@ -66,9 +66,9 @@ func generate(doc []byte, list []settings.Setting) (map[string][]byte, error) {
 	}
 	files := map[string][]byte{document: doc}
 	for name, code := range map[string]string{
-		"httpapi/api/settings.go":     config.goTypes(),
-		"httpapi/api/workerreport.go": report.goTypes(),
-		"httpapi/workerreport.go":     reportCode(),
+		"httpapi/api/settings.go":       config.goTypes(),
+		"httpapi/api/workerreport.go":   report.goTypes(),
+		"httpapi/admin/workerreport.go": reportCode(),
 	} {
 		if files[name], err = format.Source([]byte(code)); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)

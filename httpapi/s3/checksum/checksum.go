@@ -2,7 +2,7 @@ package checksum
 
 import (
 	"crypto/md5"
-	"crypto/sha1"
+	"crypto/sha1" //nolint:gosec // clients may choose it as a checksum
 	"crypto/sha256"
 	"crypto/sha512"
 	"encoding/base64"

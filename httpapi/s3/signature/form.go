@@ -49,7 +49,7 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	at, err := time.Parse(timestampLayout, fields["x-amz-date"])
 	if err != nil {
 		return nil, s3err.InvalidArgument("X-Amz-Date", fields["x-amz-date"],
-			"X-Amz-Date must be formated via ISO8601 Long format") //nolint:misspell // S3's text
+			"X-Amz-Date must be formated via ISO8601 Long format")
 	}
 	if now.Sub(at) > maxLifetime {
 		return nil, s3err.Denied("Invalid according to Policy: Policy expired.")

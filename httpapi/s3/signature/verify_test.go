@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/hmac"
-	"crypto/sha1" //nolint:gosec // the protocol prescribes HMAC-SHA1
+	"crypto/sha1"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
