@@ -53,7 +53,7 @@ func TestS3_TheLongestKeysAreFilesLikeOthers(t *testing.T) {
 
 	// The file of a directory has no key of its own.
 	require.NoError(t, put("d/", ""))
-	assert.ErrorContains(t, put("d/.s3-directory", "x"), "is reserved")
+	assert.ErrorContains(t, put("d/.s3-directory", "x"), "are reserved")
 	_, err = c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: new("d/.s3-directory")})
 	assert.ErrorContains(t, err, "NoSuchKey")
 	_, err = c.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: new("d/.s3-directory")})

@@ -180,7 +180,7 @@ func TestS3_ObjectsAsClientsKnowThem(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, `"f97c5d29941bfb1b2fdab0874906ab82"`, *head.ETag, "the MD5 of one")
 	require.NoError(t, put("a", "two", func(in *s3.PutObjectInput) { in.IfMatch = head.ETag }))
-	assert.Equal(t, "InvalidArgument", code(put("a//b", "x")), "never changed silently")
+	assert.Equal(t, "InvalidArgument", code(put("a/./b", "x")), "never changed silently")
 	assert.Equal(t, "BadDigest", code(put("a", "three", func(in *s3.PutObjectInput) {
 		in.ChecksumSHA256 = aws.String("ypeBEsobvcr6wjGzmiPcTaeG7/gUfE5yuYB3ha/uSLs=")
 	})))
