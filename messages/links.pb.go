@@ -89,6 +89,7 @@ const (
 	LinkVerdict_LINK_SEND     LinkVerdict = 1 // it needs the content
 	LinkVerdict_LINK_REUSE    LinkVerdict = 2 // it has the content at that path, in another tier
 	LinkVerdict_LINK_NO_QUOTA LinkVerdict = 3
+	LinkVerdict_LINK_NO_LOCK  LinkVerdict = 4 // the file is locked, and the receiver's directory has no object lock
 )
 
 // Enum value maps for LinkVerdict.
@@ -98,12 +99,14 @@ var (
 		1: "LINK_SEND",
 		2: "LINK_REUSE",
 		3: "LINK_NO_QUOTA",
+		4: "LINK_NO_LOCK",
 	}
 	LinkVerdict_value = map[string]int32{
 		"LINK_DONE":     0,
 		"LINK_SEND":     1,
 		"LINK_REUSE":    2,
 		"LINK_NO_QUOTA": 3,
+		"LINK_NO_LOCK":  4,
 	}
 )
 
@@ -2598,13 +2601,14 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*N\n" +
+	"\fLINK_DELETED\x10\x05*`\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
 	"\n" +
 	"LINK_REUSE\x10\x02\x12\x11\n" +
-	"\rLINK_NO_QUOTA\x10\x03B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\rLINK_NO_QUOTA\x10\x03\x12\x10\n" +
+	"\fLINK_NO_LOCK\x10\x04B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once

@@ -24,3 +24,12 @@ func LockOf(l model.Lock) *ObjectLock {
 func (x *ObjectLock) Retention() (model.LockMode, time.Time) {
 	return model.LockMode(x.GetMode()), time.UnixMilli(x.GetUntilUnixMs()).UTC()
 }
+
+// Request returns the request that gives a new version the same lock as x, which may be nil.
+func (x *ObjectLock) Request() (l model.Lock) {
+	if x != nil {
+		l.Mode, l.Until = x.Retention()
+		l.LegalHold = x.LegalHold
+	}
+	return l
+}

@@ -27,6 +27,9 @@ func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 func importedChange(ref *messages.LinkRef, sent *messages.ChangeLink) (_ *messages.ChangeLink, err error) {
 	change := &messages.ChangeLink{Ref: ref, Kind: sent.GetKind()}
 	if offer := sent.GetOffer(); offer != nil {
+		if len(offer.Entries) > link.MaxEntries {
+			return nil, invalid("an offer has at most %d entries", link.MaxEntries)
+		}
 		entries := make([]*messages.LinkEntry, len(offer.Entries))
 		for i, e := range offer.Entries {
 			if entries[i], err = imported(e); err != nil {

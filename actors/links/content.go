@@ -185,6 +185,7 @@ func (s *Service) store(
 	}
 	var puts []*messages.Put
 	var outcomes, written []*messages.LinkPiece
+	locks := s.lockCheck(ref)
 	for _, p := range pieces {
 		entry, err := imported(p.Entry)
 		if err != nil {
@@ -193,9 +194,13 @@ func (s *Service) store(
 		file, outcome := link.Attributes(ref.Tenant, entry), &messages.LinkPiece{Error: p.Error}
 		if p.Part {
 			file = s.upload(ref, p.Entry).part(p.Offset, p.Length, p.Crc32C)
+		} else if drops, err := locks.drops(ctx, entry); err != nil {
+			return nil, err
+		} else if drops { // it may be newer than the entry that was offered
+			outcome.Error = noLock
 		}
 		switch outcomes = append(outcomes, outcome); {
-		case p.Error != "":
+		case outcome.Error != "":
 		case crc32.Checksum(p.Body, castagnoli) != file.Crc32C:
 			outcome.Error = "its content was damaged on the way"
 		default:
@@ -206,10 +211,20 @@ func (s *Service) store(
 		return outcomes, nil
 	}
 	replies, err := s.cfg.Cluster.PutGroup(ctx, puts)
+	if len(pieces) == 1 && pieces[0].Part && atFileLimit(replies) {
+		s.upload(ref, pieces[0].Entry).joinChain(ctx)
+		if replies, err = s.cfg.Cluster.PutGroup(ctx, puts); atFileLimit(replies) {
+			return []*messages.LinkPiece{{Error: noRoomForParts}}, err
+		}
+	}
 	for i, reply := range replies {
 		if reply.Error != nil {
 			written[i].Error = "the receiving cluster refuses it: " + reply.Error.Message
 		}
 	}
 	return outcomes, err
+}
+
+func atFileLimit(replies []*messages.PutReply) bool {
+	return len(replies) > 0 && replies[0].Error.GetDetails()[model.DetailReason] == "file_limit"
 }

@@ -108,7 +108,9 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 			t.done("")
 		case verdict == messages.LinkVerdict_LINK_NO_QUOTA:
 			t.done(noQuota)
-		case entry.Pending.Reason == noQuota && size > 0: // there is room now
+		case verdict == messages.LinkVerdict_LINK_NO_LOCK:
+			t.done(noLock)
+		case (entry.Pending.Reason == noQuota || entry.Pending.Reason == noLock) && size > 0: // it is accepted now
 			t.ack.Queue = messages.LinkQueue_LINK_FRESH
 		case t.ack.Queue != l.queue:
 		case size <= l.stride.Load():

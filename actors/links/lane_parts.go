@@ -12,6 +12,8 @@ import (
 // maxMisses is how many fetches in a row may reach nodes without the pin before a transfer starts again.
 const maxMisses = 128
 
+const noRoomForParts = "the tenant's limit on files in the receiving cluster has no room for its parts"
+
 // sendInParts sends a large file from where an earlier try has stopped. It returns an error only if a cluster does not
 // answer.
 func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
@@ -58,6 +60,10 @@ func (t *transfer) missed(fetched *messages.LinkPiece) bool {
 }
 
 func (l *lane) sendParts(ctx context.Context, t *transfer) error {
+	atOnce := window
+	if t.entry.Pending.GetReason() == noRoomForParts {
+		atOnce = 1 // the receiver can join only parts that arrive in order
+	}
 	if !t.reuse {
 		if err := l.open(ctx, t); err != nil {
 			return err
@@ -77,7 +83,7 @@ func (l *lane) sendParts(ctx context.Context, t *transfer) error {
 	}
 	size := t.entry.Row.SizeBytes
 	var taken atomic.Uint64 // bytes claimed beyond begun.Offset
-	err = l.each(ctx, window, window, func(ctx context.Context, _ int) error {
+	err = l.each(ctx, atOnce, atOnce, func(ctx context.Context, _ int) error {
 		for {
 			piece := max(l.stride.Load(), size/maxParts+1)
 			offset := min(size, begun.Offset) + taken.Add(piece) - piece

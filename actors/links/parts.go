@@ -55,20 +55,34 @@ func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, en
 	return chain, others, end
 }
 
-// linked returns the state of a path, or an error unless the link exists and covers it. The catalog cannot check that
-// when parts are written or removed: to it they are ordinary files.
-func (s *Service) linked(ctx context.Context, ref *messages.LinkRef, file string) (*messages.LinkEntry, error) {
-	query := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{file}}
+// joinChain replaces the parts at the start of the file by a single one, to make room under the tenant's file limit. It
+// ignores errors: the call for another part may have joined them first.
+func (u upload) joinChain(ctx context.Context) {
+	stored, _, _ := u.Parts(ctx, "", partsPerCompose)
+	if chain, _, _ := u.chain(stored); len(chain) > 1 {
+		_, _ = u.Join(ctx, u.part(0, 0, 0), chain)
+	}
+}
+
+// linked returns the local state of an entry's path, or an error unless the link exists and covers it. The catalog
+// cannot check that when parts are written or removed: to it they are ordinary files. It also checks the entry's lock.
+func (s *Service) linked(
+	ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry,
+) (*messages.LinkEntry, error) {
+	query := &messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{entry.Path}}
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, query, false)
 	if err != nil {
 		return nil, err
+	}
+	if drops, err := s.lockCheck(ref).drops(ctx, entry); err != nil || drops {
+		return nil, cmp.Or(err, conflict(noLock))
 	}
 	return page.Entries[0], nil
 }
 
 // begin opens the upload of a file, or finds it again, and returns the offset at which it continues.
 func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) (uint64, error) {
-	switch local, err := s.linked(ctx, ref, entry.Path); {
+	switch local, err := s.linked(ctx, ref, entry); {
 	case err != nil:
 		return 0, err
 	case !link.Replaces(entry.Stamp, local):
@@ -91,7 +105,7 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 
 // finish composes the file from its parts. After an error, the intact parts stay for the next try.
 func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry) error {
-	if _, err := s.linked(ctx, ref, entry.Path); err != nil {
+	if _, err := s.linked(ctx, ref, entry); err != nil {
 		return err
 	}
 	entry, err := imported(entry)

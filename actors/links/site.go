@@ -2,6 +2,7 @@ package links
 
 import (
 	"context"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -72,8 +73,19 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if err != nil {
 		return nil, err
 	}
+	withheld, err := s.lockCheck(ref).withhold(ctx, change.GetOffer())
+	if err != nil {
+		return nil, err
+	}
 	result, err := s.cfg.Cluster.ChangeLink(ctx, change)
-	return result.GetVerdicts(), err
+	if err != nil {
+		return nil, err
+	}
+	verdicts := slices.Clone(result.GetVerdicts())
+	for _, i := range withheld {
+		verdicts = slices.Insert(verdicts, min(i, len(verdicts)), byte(messages.LinkVerdict_LINK_NO_LOCK))
+	}
+	return verdicts, nil
 }
 
 // checkPieces refuses pieces that are not within a stamped file of the link, or too many.

@@ -165,6 +165,18 @@ func TestServe_ReportsEachPieceThatItDidNotStore(t *testing.T) {
 	assert.Len(t, c.touched, 1)
 }
 
+// A file may get its lock between the offer and the transfer of its content.
+func TestServe_RejectsALockedFileWithoutObjectLock(t *testing.T) {
+	c, piece := &oneLink{}, onlyPart(7, "/m/f")
+	piece.Part, piece.Entry.Row.Lock = false, &messages.ObjectLock{LegalHold: new(true)}
+	answer, err := c.serve(t, 7, storeCall(piece))
+	require.NoError(t, err)
+	assert.Equal(t, noLock, answer.Pieces[0].Error)
+	_, err = c.serve(t, 7, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: piece.Entry}})
+	assert.ErrorContains(t, err, noLock)
+	assert.Empty(t, c.touched)
+}
+
 func TestServe_RemovesPartsThatDoNotMatchTheChecksumOfTheirFile(t *testing.T) {
 	entry := onlyPart(7, "/m/f").Entry
 	path := New(Config{Env: sequential{}}).upload(refOf(served), entry).part(0, 0, 0).Path

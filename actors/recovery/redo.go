@@ -182,7 +182,7 @@ func (r *redoing) storeTar(ctx context.Context, name string) error {
 			return model.Errorf(model.CodeCorrupt, "read kept files", "%s in %s has no row: %w", f.Path, name, err)
 		}
 		return r.store(ctx, f, !unsure, func(req *model.PutRequest) error {
-			req.Body = body
+			req.Body = io.NewSectionReader(body, 0, body.Size())
 			_, err := r.cluster.Put(ctx, req)
 			return err
 		})
@@ -217,6 +217,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	req := &model.PutRequest{
 		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType,
 		Meta: f.Row.Meta, MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
+		Lock: f.Row.Lock.Request(),
 	}
 	count := &r.done.Created
 	again := r.gap.Store(f.Row, now, sure)
@@ -229,6 +230,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 			return err
 		}
 		req.Tier, req.ContentType, req.Meta = model.Tier(now.TierAsked), now.ContentType, now.Meta
+		req.Lock = now.Lock.Request()
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
 		count = &r.done.Refilled
 	case archive.Replace:
@@ -242,7 +244,11 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 			return err // an earlier call has stored it
 		}
 	}
-	switch err := put(req); model.CodeOf(err) {
+	if err = put(req); model.CodeOf(err) == model.CodeConflict && req.Lock != (model.Lock{}) {
+		req.Lock = model.Lock{} // the directory has no object lock: it is LostFound, or its rule was lost, too
+		err = put(req)
+	}
+	switch model.CodeOf(err) {
 	case "":
 		*count++
 		return nil
@@ -279,17 +285,4 @@ func (r *redoing) readable(ctx context.Context, f *messages.LostFile, now *messa
 		}
 	}
 	return true, nil
-}
-
-// writeNamed writes the list for operators.
-func (r *redoing) writeNamed() error {
-	r.done.Named = len(r.named)
-	if len(r.named) == 0 {
-		return nil
-	}
-	r.done.NamedIn = path.Join(r.dir, "left.txt")
-	return writeFile(r.fs, r.done.NamedIn, func(w io.Writer) error {
-		_, err := fmt.Fprintln(w, strings.Join(r.named, "\n"))
-		return err
-	})
 }

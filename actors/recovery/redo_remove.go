@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"path"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -108,9 +111,8 @@ func (r *redoing) nameSettings(limits map[string]*messages.QuotaInfo) {
 			r.named = append(r.named, fmt.Sprintf("tenant %s had no file limit", t.Name))
 		}
 		if t.Row.VersionClock.GetEditedAt() >= r.part.From {
-			r.named = append(r.named,
-				fmt.Sprintf("tenant %s changed versioning rules or deleted versions; look at `tiercel versioning`",
-					t.Name))
+			r.named = append(r.named, fmt.Sprintf("tenant %s changed versioning rules, lifecycle rules or object locks, "+
+				"or deleted versions; look at `tiercel versioning`", t.Name))
 		}
 	}
 	if r.part.Cluster.GetSettings().GetVersion() >= r.part.From {
@@ -129,6 +131,19 @@ func (r *redoing) addNamed(f *messages.LostFile, why string) {
 		return // the second pass lists it
 	}
 	r.named = append(r.named, fmt.Sprintf("%s of tenant %s, version %d: %s", f.Path, f.Tenant, f.Row.GetVersion(), why))
+}
+
+// writeNamed writes the list for operators.
+func (r *redoing) writeNamed() error {
+	r.done.Named = len(r.named)
+	if len(r.named) == 0 {
+		return nil
+	}
+	r.done.NamedIn = path.Join(r.dir, "left.txt")
+	return writeFile(r.fs, r.done.NamedIn, func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, strings.Join(r.named, "\n"))
+		return err
+	})
 }
 
 // removeOf checks all files of a tenant.
@@ -186,9 +201,11 @@ func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) 
 	return unlessLinked(err)
 }
 
-// unlessLinked returns nil if a change was refused because the path is the target of a link. The link brings it back.
+// unlessLinked returns nil if a change was refused because only a link may make it: in its target, or in one of its
+// uploads. The link brings it back.
 func unlessLinked(err error) error {
-	if messages.FromError(err).GetDetails()[model.DetailReason] == "link_target" {
+	switch messages.FromError(err).GetDetails()[model.DetailReason] {
+	case "link_target", "link_upload_ended":
 		return nil
 	}
 	return err

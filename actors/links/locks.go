@@ -1,0 +1,57 @@
+package links
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"tiercel/messages"
+)
+
+// The catalog stores a file without its lock if the directory has no object lock, and no comparison would notice. So
+// the receiver rejects such a file, and the sender holds it.
+
+const noLock = "it is locked, and its directory in the receiving cluster has no object lock; " +
+	"run 'tiercel lock enable' there"
+
+// lockCheck checks the entries of one call. It reads the tenant's versioning rules once, and only if it needs them.
+type lockCheck struct {
+	cluster Cluster
+	tenant  string
+	rules   *messages.ListReply
+}
+
+func (s *Service) lockCheck(ref *messages.LinkRef) *lockCheck {
+	return &lockCheck{cluster: s.cfg.Cluster, tenant: ref.Tenant}
+}
+
+// drops reports whether an entry has a retention or a legal hold that this cluster would not store.
+func (c *lockCheck) drops(ctx context.Context, e *messages.LinkEntry) (_ bool, err error) {
+	if lock := e.GetRow().GetLock(); lock.GetMode() == 0 && !lock.GetLegalHold() {
+		return false, nil
+	}
+	if c.rules == nil {
+		c.rules, err = c.cluster.List(ctx, &messages.List{
+			Header: &messages.Header{CheckedOnly: true}, Tenant: c.tenant, Prefix: "/", Of: messages.List_RULES,
+		})
+	}
+	return !slices.ContainsFunc(c.rules.GetRules(), func(rule *messages.VersioningRow) bool {
+		return rule.Lock != nil && strings.HasPrefix(e.Path, rule.Prefix)
+	}), err
+}
+
+// withhold removes the entries whose lock would be dropped from an offer, which may be nil. It returns their former
+// positions, in ascending order.
+func (c *lockCheck) withhold(ctx context.Context, offer *messages.LinkEntries) (withheld []int, _ error) {
+	for i, e := range offer.GetEntries() {
+		if drops, err := c.drops(ctx, e); err != nil {
+			return nil, err
+		} else if drops {
+			withheld = append(withheld, i)
+		}
+	}
+	for _, i := range slices.Backward(withheld) {
+		offer.Entries = slices.Delete(offer.Entries, i, i+1)
+	}
+	return withheld, nil
+}

@@ -1,0 +1,73 @@
+package simtest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/edge"
+	"tiercel/actors/recovery"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// replayLostPeriod ends the lost period, lets the old master replay it, and returns the client of that node.
+func (c *forgetfulCluster) replayLostPeriod() *edge.Client {
+	c.t.Helper()
+	c.putMany("last", 5) // a change is certain once later ones are confirmed
+	c.story.world.Run(time.Second)
+	c.endLostPeriod()
+	c.comeBackUnderAnotherID(c.master)
+	client := c.edgeOf(c.master)
+	_, err := recovery.Redo(c.t.Context(), client, c.master.node.FS())
+	require.NoError(c.t, err)
+	return client
+}
+
+func TestStory_AReplayedFileKeepsItsLock(t *testing.T) {
+	c := newForgetfulCluster(t, 1730)
+	client := c.edgeOf(c.master)
+	require.NoError(t, client.SetVersioning(t.Context(), lockedDirectory("/models/kept/")))
+	c.story.world.Run(time.Second)
+	c.beginLostPeriod()
+	require.NoError(t, client.SetVersioning(t.Context(), lockedDirectory("/models/forgotten/")))
+	lock := model.Lock{Mode: model.Compliance, Until: c.story.world.Now().Add(year), LegalHold: new(true)}
+	for _, path := range []string{"/models/kept/f", "/models/forgotten/f"} {
+		_, err := client.Put(t.Context(),
+			&model.PutRequest{Tenant: clientTenant, Path: path, Body: strings.NewReader("abc"), Size: 3, Lock: lock})
+		require.NoError(t, err)
+	}
+	client = c.replayLostPeriod()
+
+	stat, err := client.Stat(t.Context(), clientTenant, "/models/kept/f", false)
+	require.NoError(t, err)
+	mode, until := stat.Row.Lock.Retention()
+	require.Equal(t, model.Compliance, mode, "the lock is lost")
+	assert.WithinDuration(t, lock.Until, until, time.Millisecond)
+	assert.True(t, stat.Row.Lock.GetLegalHold())
+	stat, err = client.Stat(t.Context(), clientTenant, "/models/forgotten/f", false)
+	require.NoError(t, err, "a file is replayed even if its directory has lost object lock")
+	assert.EqualValues(t, 3, stat.Row.SizeBytes)
+}
+
+func TestStory_ThePartsOfALinkDoNotBlockAReplay(t *testing.T) {
+	c := newForgetfulCluster(t, 1731)
+	_, err := c.edgeOf(c.master).ChangeLink(t.Context(), &messages.ChangeLink{
+		Kind: &messages.ChangeLink_Create{Create: &messages.LinkRow{Peer: "peer", Scope: &messages.LinkScope{
+			Name: linkName, Id: 7, Tenant: clientTenant, Prefixes: []string{linkedDir}, Founder: "peer",
+		}}},
+	})
+	require.NoError(t, err)
+	c.story.world.Run(time.Second)
+	c.beginLostPeriod()
+	id := link.UploadID(linkedDir + "large")
+	for _, path := range []string{model.UploadsDir + id, model.PartsDir + id + "/0", "/models/new"} {
+		require.Nil(t, c.put(path, path, nil).Error)
+	}
+	c.replayLostPeriod()
+	assert.Equal(t, "/models/new", c.value("/models/new"))
+}
