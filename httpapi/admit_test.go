@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -60,9 +62,8 @@ func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
 		w.stall(withToken("PUT", request.FilesPrefix+"a", "acme-rw"))
 		<-begun
 	}
-	wantError(t, w.get("/a", "Authorization: Bearer acme-ro"), 429, "overloaded")
-	wantError(t, w.get("/a", "Authorization: Bearer all-admin", "X-Tenant-ID: acme"), 429, "overloaded")
-	assert.Equal(t, 2.0, fixtures.ValueOf(w.server.env.Meters.Rejected.WithLabelValues("tenant_requests")))
+	wantError(t, w.get("/a", "Authorization: Bearer acme-rw"), 429, "overloaded")
+	assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.Rejected.WithLabelValues("tenant_requests")))
 	w.put("/a", []byte("x"), "Authorization: Bearer umbrella")
 	for _, owner := range []string{"b", "c"} { // the last slots
 		require.NoError(t, new(admission.Session).Admit(w.server.env.Gate, admission.Claim{Owner: owner}, nil))
@@ -70,6 +71,68 @@ func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
 	assert.Equal(t, 200, w.raw(withToken("GET", request.BasePath+"/whoami", "all-admin")+"\r\n").status, "an admin")
 	assert.Equal(t, 200, w.raw(probe).status)
 	assert.Equal(t, int64(6), w.server.env.InFlight.Load(), "no upload was evicted")
+}
+
+func TestAdmission_AStalledTransferYieldsItsSlot(t *testing.T) {
+	for _, method := range []string{"PUT", "GET"} {
+		w := overTCP(t, Config{Tokens: fixtures.Tokens, MaxRequests: 1})
+		w.put("/big", pattern(20<<20), "Authorization: Bearer acme-rw")
+		head := withToken(method, request.FilesPrefix+"big", "acme-rw")
+		var stalled *bufio.Reader
+		if method == "PUT" {
+			begun := w.readsBodies()
+			_, stalled = w.stall(head)
+			<-begun
+		} else {
+			_, stalled = w.send(head+"\r\n", false)
+			_, err := stalled.ReadByte()
+			require.NoError(t, err)
+		}
+		require.Eventually(t, func() bool {
+			return w.get("/none", "Authorization: Bearer all-admin", "X-Tenant-ID: acme").status == 404
+		}, longEnough, time.Millisecond, method)
+		rest, _ := io.ReadAll(stalled)
+		assert.Less(t, len(rest), 20<<20)
+		assert.Equal(t, 1.0, fixtures.ValueOf(w.server.env.Meters.Rejected.WithLabelValues("preempted")))
+	}
+}
+
+type closeCounter struct {
+	io.Reader
+	closed int
+}
+
+func (c *closeCounter) Close() error {
+	c.closed++
+	return nil
+}
+
+func TestProtocol_ResponsesShareTheBuffersOfREST(t *testing.T) {
+	w, content := inMemory(t, Config{}), pattern(3<<20)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	w.dial = func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
+	var largest atomic.Int64
+	go w.server.ServeProtocol(ln, "other", otherProtocol(func(ctx *fasthttp.RequestCtx, r pipeline.Request) {
+		length := ctx.QueryArgs().GetUintOrZero("length")
+		broken := &closeCounter{Reader: iotest.ErrReader(io.ErrClosedPipe)}
+		assert.ErrorIs(t, r.Send(broken, int64(length+1)), io.ErrClosedPipe)
+		assert.Equal(t, 1, broken.closed)
+		from := bytes.NewReader(content[:length])
+		assert.NoError(t, r.Send(io.NopCloser(from), int64(length)))
+		largest.Store(int64(length - from.Len()))
+	}))
+	for _, c := range []struct{ streams, length, ahead int }{
+		{0, 0, 0}, {0, 100, 100}, {0, 3 << 20, request.PieceBytes},
+		{request.MaxLargePieces, 3 << 20, request.CrowdedPieceBytes},
+	} {
+		w.server.env.Streams.Store(int64(c.streams))
+		got := w.raw(withToken("GET", fmt.Sprint("/?length=", c.length), "") + "\r\n")
+		assert.True(t, bytes.Equal(content[:c.length], got.body))
+		assert.EqualValues(t, c.ahead, largest.Load())
+		require.Eventually(t, func() bool { return w.server.env.Streams.Load() == int64(c.streams) }, longEnough,
+			time.Millisecond)
+	}
 }
 
 func TestAdmission_AStreamedResponseKeepsItsSlot(t *testing.T) {

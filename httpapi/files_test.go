@@ -14,13 +14,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
+	"tiercel/httpapi/request"
 )
 
 func TestFiles_ComeBackAsTheyWereSentInEverySize(t *testing.T) {
 	w := inMemory(t, Config{})
 	for _, size := range []int{
-		0, 1, 4 << 10, 8<<10 + 1, files.SmallFileBytes, files.SmallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20,
+		0, 1, 4 << 10, 8<<10 + 1, request.SmallFileBytes, request.SmallFileBytes + 1, 256 << 10, 1<<20 + 1, 20 << 20,
 	} {
 		for _, chunked := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d bytes, chunked %v", size, chunked), func(t *testing.T) {

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
 // pinWorld has the file /one in one extent, and /three and /other in three. Each extent has 1 MiB.
 func pinWorld(t *testing.T) *world {
 	w := inMemory(t, Config{})
-	w.gw.extentBytes = files.PieceBytes
-	w.stored("/one", pattern(files.PieceBytes))
-	w.stored("/three", pattern(3*files.PieceBytes))
-	w.stored("/other", pattern(3*files.PieceBytes))
+	w.gw.extentBytes = request.PieceBytes
+	w.stored("/one", pattern(request.PieceBytes))
+	w.stored("/three", pattern(3*request.PieceBytes))
+	w.stored("/other", pattern(3*request.PieceBytes))
 	return w
 }
 
@@ -61,7 +61,7 @@ func TestDownload_ReleasesItsPinAfterAFailedRead(t *testing.T) {
 		"remote": func(w *world) { w.gw.remote = true; w.get("/three") },
 		"batch":  func(w *world) { w.readBatch(`{"paths":["/three"]}`) },
 	} {
-		for _, failsAt := range []uint64{0, 2 * files.PieceBytes} {
+		for _, failsAt := range []uint64{0, 2 * request.PieceBytes} {
 			t.Run(name, func(t *testing.T) {
 				w := pinWorld(t)
 				w.gw.onRead = func(e *messages.Extent, _, _ uint64) error {
@@ -82,7 +82,7 @@ func TestDownload_PinsAgainIfItsFirstPinCameTooLate(t *testing.T) {
 	w.gw.latePins.Store(1)
 	r := w.get("/three")
 	require.NoError(t, r.err)
-	assert.Len(t, r.body, 3*files.PieceBytes)
+	assert.Len(t, r.body, 3*request.PieceBytes)
 	w.wantPins(1)
 }
 
@@ -100,7 +100,7 @@ func TestBatchRead_ReleasesThePinOfAVersionThatIsGone(t *testing.T) {
 		if replaced.Swap(true) {
 			return nil
 		}
-		w.stored("/three", pattern(2*files.PieceBytes))
+		w.stored("/three", pattern(2*request.PieceBytes))
 		return model.Errorf(model.CodeNotFound, "read", "the volume is dropped")
 	}
 	require.NoError(t, w.readBatch(`{"paths":["/three"]}`).err)

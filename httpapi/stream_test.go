@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/files"
 	"tiercel/httpapi/fixtures"
+	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
 
@@ -66,7 +66,7 @@ func TestStream_ThatFailsAfterTheHeaderIsCutAndNeverLooksWhole(t *testing.T) {
 
 func TestStream_ThatFailsBeforeTheHeaderIsAnError(t *testing.T) {
 	w := inMemory(t, Config{})
-	for _, size := range []int{1, files.SmallFileBytes, files.SmallFileBytes + 1, 5 << 20} {
+	for _, size := range []int{1, request.SmallFileBytes, request.SmallFileBytes + 1, 5 << 20} {
 		w.put("/f", pattern(size))
 		w.gw.onRead = func(*messages.Extent, uint64, uint64) error {
 			return model.Errorf(model.CodeCorrupt, "read", "a block does not match its checksum")
@@ -142,15 +142,15 @@ func TestStream_TakesSmallPiecesWhenManyAreUnderWay(t *testing.T) {
 	w := inMemory(t, Config{})
 	content := pattern(3 << 20)
 	w.put("/f", content)
-	w.server.env.Streams.Store(files.MaxLargePieces)
+	w.server.env.Streams.Store(request.MaxLargePieces)
 	var largest uint64
 	w.gw.onRead = func(_ *messages.Extent, from, to uint64) error {
 		largest = max(largest, to-from)
 		return nil
 	}
 	assert.True(t, bytes.Equal(content, w.get("/f").body))
-	assert.Equal(t, uint64(files.CrowdedPieceBytes), largest)
-	assert.Eventually(t, func() bool { return w.server.env.Streams.Load() == files.MaxLargePieces }, longEnough,
+	assert.Equal(t, uint64(request.CrowdedPieceBytes), largest)
+	assert.Eventually(t, func() bool { return w.server.env.Streams.Load() == request.MaxLargePieces }, longEnough,
 		time.Millisecond)
 }
 

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,6 +86,8 @@ type putting struct {
 	finished bool
 }
 
+func (p *putting) owner() string { return cmp.Or(p.req.MemoryOwner, p.req.Tenant) }
+
 // read reads the body and sends all parts but the last, which stays in p.buf.
 func (p *putting) read(ctx context.Context) (err error) {
 	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= parallelDigestBytes {
@@ -98,7 +101,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		first = 0
 	}
 	// The client may send less than it declared, or slowly: begin with a small buffer.
-	if p.buf, err = p.client.buffer(ctx, p.req.Tenant, p.from, min(first, 1)); err != nil {
+	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(first, 1)); err != nil {
 		return err
 	}
 	for {
@@ -188,7 +191,7 @@ func (p *putting) flush(ctx context.Context) error {
 	var err error
 	// This wait ends, because parts under way return their credit when they are durable. A body in several parts is a
 	// large one, whatever length was declared.
-	p.buf, err = p.client.credit.acquire(ctx, p.req.Tenant, credit.Shared, classFor(min(p.remaining(), 64<<10)))
+	p.buf, err = p.client.credit.acquire(ctx, p.owner(), credit.Shared, classFor(min(p.remaining(), 64<<10)))
 	return err
 }
 

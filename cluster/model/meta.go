@@ -81,12 +81,21 @@ func (m *Meta) Encode() (map[string]string, error) {
 }
 
 // DecodeMeta reads the stored form. It leaves out entries that Encode rejects, which older programs may have stored.
-func DecodeMeta(stored map[string]string) (m Meta) {
+func DecodeMeta(stored map[string]string) Meta {
+	m := DecodeHeaders(stored)
+	for name, value := range stored {
+		if strings.HasPrefix(name, MetaHidden) {
+			m.Set(SystemKey(name), value)
+		}
+	}
+	return m
+}
+
+// DecodeHeaders is DecodeMeta without the system attributes: the part that a response sends as headers.
+func DecodeHeaders(stored map[string]string) (m Meta) {
 	for name, value := range stored {
 		switch {
-		case strings.HasPrefix(name, MetaHidden):
-			m.Set(SystemKey(name), value)
-		case !isHeaderText(value):
+		case strings.HasPrefix(name, MetaHidden), !isHeaderText(value):
 		case isMetaName(name):
 			if m.User == nil {
 				m.User = make(map[string]string)

@@ -29,6 +29,8 @@ type PutRequest struct {
 	IdempotencyKey string
 	Size           int64   // declared length, or -1 when unknown (chunked)
 	Checksum       *uint32 // expected crc32c, or nil
+	// MemoryOwner is the share of body memory that Body counts against; empty: that of Tenant.
+	MemoryOwner string
 	// Placed is the tier that the content gets if Tier is unset, in place of the path's; 0: the path's. It is for
 	// parts of a file that will be at another path.
 	Placed Tier

@@ -2,6 +2,8 @@ package admission
 
 import (
 	"errors"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -20,23 +22,92 @@ func fill(g *Gate, c Claim) (n int) {
 }
 
 func TestGate_NoClassOrOwnerStarvesAnother(t *testing.T) {
-	g := NewGate(2048)
+	g := NewGate(2048, func() {})
 	for _, c := range []struct {
 		claim Claim
 		gets  int
 	}{
-		{Claim{Anonymous, "10.0.0.1"}, 192}, {Claim{Anonymous, "10.0.0.2"}, 48},
-		{Claim{Tenant, "acme"}, 1536}, {Claim{Tenant, "beta"}, 384},
-		{Claim{Operator, "monitor"}, 192}, {Claim{Operator, "admin"}, 48},
+		{Claim{Class: Anonymous, Owner: "10.0.0.1"}, 192}, {Claim{Class: Anonymous, Owner: "10.0.0.2"}, 48},
+		{Claim{Class: Tenant, Owner: "acme"}, 1536}, {Claim{Class: Tenant, Owner: "beta"}, 384},
+		{Claim{Class: Operator, Owner: "monitor"}, 192}, {Claim{Class: Operator, Owner: "admin"}, 48},
 	} {
 		assert.Equal(t, c.gets, fill(g, c.claim), "%v", c.claim)
 	}
 	assert.True(t, g.Crowded())
 }
 
+// client is a connection whose request waits for it.
+type client struct {
+	Session
+	closed bool
+}
+
+func (c *client) Close() error {
+	c.closed = true
+	return nil
+}
+
+// stall admits up to most requests that then wait for their clients, the first one longest. claim gets their number.
+func stall(g *Gate, most int, claim func(int) Claim) (stalled []*client) {
+	for i := range most {
+		c := new(client)
+		if c.Open(c, time.Time{}); c.Admit(g, claim(i), nil) != nil {
+			break
+		}
+		c.BeginWait(Direction(i%2), time.Unix(int64(1+i), 0))
+		stalled = append(stalled, c)
+	}
+	return stalled
+}
+
+func always(c Claim) func(int) Claim { return func(int) Claim { return c } }
+
+func TestGate_StalledRequestsKeepNobodyOut(t *testing.T) {
+	acme := func(credential, grant string) Claim { return Claim{Tenant, "acme", credential, grant} }
+	for name, c := range map[string]struct {
+		attacker func(int) Claim
+		victim   Claim
+		gets     int
+	}{
+		"many addresses": {
+			func(i int) Claim { return Claim{Class: Anonymous, Owner: strconv.Itoa(i % 8)} },
+			Claim{Class: Anonymous, Owner: "new"}, 1,
+		},
+		"many tenants": {func(i int) Claim { return Claim{Owner: strconv.Itoa(i % 64)} }, acme("k", ""), 1},
+		"another key":  {always(acme("other", "")), acme("k", ""), 16},
+		"another URL":  {always(acme("k presigned", "a")), acme("k presigned", "b"), 16},
+		"many URLs":    {func(i int) Claim { return acme("k presigned", strconv.Itoa(i%48)) }, acme("k", ""), 16},
+		"the same key": {always(acme("k", "")), acme("k", ""), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			preempted := 0
+			g := NewGate(64, func() { preempted++ })
+			stalled := stall(g, map[bool]int{true: 8, false: 64}[c.victim.Class == Anonymous], c.attacker)
+			preempted = 0
+			stalled = slices.DeleteFunc(stalled, func(c *client) bool { return c.closed })
+			assert.Equal(t, c.gets, fill(g, c.victim))
+			assert.Equal(t, c.gets, preempted)
+			for i, s := range stalled {
+				assert.Equal(t, i < c.gets, s.closed, "those that have waited longest are disconnected")
+				s.Finish(time.Time{})
+			}
+			assert.Len(t, g.holders[c.victim.Class], c.gets)
+			assert.Equal(t, c.gets, g.held[c.victim.shares()[0]], "a slot is returned once")
+		})
+	}
+}
+
+func TestGate_ARequestThatIsBeingServedKeepsItsSlot(t *testing.T) {
+	g := NewGate(8, func() { t.Error("preempted") })
+	for i, c := range stall(g, 8, always(Claim{Owner: "acme", Credential: "a"})) {
+		c.EndWait(Direction(i % 2))
+	}
+	assert.Zero(t, fill(g, Claim{Owner: "acme", Credential: "b"}))
+}
+
 func TestSession_HoldsOneSlotAtATime(t *testing.T) {
-	g, s := NewGate(64), new(Session)
-	stranger, tenant := Claim{Anonymous, "10.0.0.1"}, Claim{Tenant, "acme"}
+	g, s := NewGate(64, func() {}), new(Session)
+	stranger, tenant := Claim{Class: Anonymous, Owner: "10.0.0.1"}, Claim{Class: Tenant, Owner: "acme"}
 	for _, c := range []Claim{stranger, stranger, tenant, tenant} {
 		require.NoError(t, s.Admit(g, c, nil))
 		assert.Equal(t, c == tenant, s.Standing(time.Time{}).Busy)
@@ -48,7 +119,7 @@ func TestSession_HoldsOneSlotAtATime(t *testing.T) {
 }
 
 func TestSession_EndsARequestWhoseCredentialsExpire(t *testing.T) {
-	g, s, expiry := NewGate(8), new(Session), time.Unix(100, 0)
+	g, s, expiry := NewGate(8, func() {}), new(Session), time.Unix(100, 0)
 	ctx := s.Context(t.Context())
 	require.NoError(t, s.Admit(g, Claim{}, func(now time.Time) error {
 		if now.Before(expiry) {

@@ -1,6 +1,9 @@
 package admission
 
 import (
+	"sync"
+	"time"
+
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
 )
@@ -19,10 +22,17 @@ const (
 // String returns the name of the class in metrics.
 func (c Class) String() string { return [classes]string{"tenant", "operator", "anonymous"}[c] }
 
-// Claim says whose share a request counts against.
+// Claim says whose share a request counts against. Each field divides the share of the one before it.
 type Claim struct {
-	Class Class
-	Owner string
+	Class      Class
+	Owner      string
+	Credential string // a token or key of the owner, or all URLs and forms that one key has signed; may be empty
+	Grant      string // one of these URLs or forms; may be empty
+}
+
+// shares returns the nested shares that c counts against, the widest first. The last ones may be equal.
+func (c Claim) shares() [3]Claim {
+	return [3]Claim{{Class: c.Class, Owner: c.Owner}, {Class: c.Class, Owner: c.Owner, Credential: c.Credential}, c}
 }
 
 // Operators and anonymous callers each get an eighth as many slots as the tenants, and at least leastSlots.
@@ -32,30 +42,121 @@ const (
 )
 
 // Gate holds the request slots of a node.
-type Gate struct{ slots [classes]*credit.Pool }
+type Gate struct {
+	limits    [classes]int
+	preempted func()
 
-// NewGate returns a gate with tenantSlots for all tenants together.
-func NewGate(tenantSlots int) *Gate {
-	small := int64(max(tenantSlots/smallShare, leastSlots))
-	return &Gate{slots: [classes]*credit.Pool{
-		Tenant: credit.NewPool(int64(tenantSlots)), Operator: credit.NewPool(small), Anonymous: credit.NewPool(small),
-	}}
+	mu      sync.Mutex
+	holders [classes]map[*Session]Claim
+	held    map[Claim]int // by share; no entry is zero
+}
+
+// NewGate returns a gate with tenantSlots for all tenants together. preempted is called for each request that loses
+// its slot to another.
+func NewGate(tenantSlots int, preempted func()) *Gate {
+	small := max(tenantSlots/smallShare, leastSlots)
+	g := &Gate{
+		limits:    [classes]int{Tenant: tenantSlots, Operator: small, Anonymous: small},
+		preempted: preempted, held: make(map[Claim]int),
+	}
+	for class := range classes {
+		g.holders[class] = make(map[*Session]Claim)
+	}
+	return g
 }
 
 // Crowded reports whether more than two thirds of the tenants' slots are in use.
 func (g *Gate) Crowded() bool {
-	held, limit := g.slots[Tenant].Use()
-	return 3*held > 2*limit
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return 3*len(g.holders[Tenant]) > 2*g.limits[Tenant]
 }
 
-// enter takes a slot, or returns overloaded.
-func (g *Gate) enter(c Claim) error {
-	if g.slots[c.Class].Try(c.Owner, 1) {
-		return nil
+// enter gives s a slot in place of the one that it holds, or returns overloaded. If the owner may take no free slot,
+// a request of a much larger share is disconnected, and its slot is used.
+func (g *Gate) enter(s *Session, c Claim) error {
+	g.mu.Lock()
+	var victim *Session
+	free := g.limits[c.Class] - len(g.holders[c.Class])
+	if !credit.Allows(int64(g.held[c.shares()[0]]), 1, int64(free)) {
+		if victim = g.victimFor(c); victim == nil {
+			g.mu.Unlock()
+			whose := [classes]string{"of this tenant", "with this token", "without credentials"}[c.Class]
+			return model.Errorf(model.CodeOverloaded, "admit request",
+				"too many requests %s are in flight on this node; try again", whose)
+		}
+		g.remove(victim)
 	}
-	whose := [classes]string{"of this tenant", "with this token", "without credentials"}[c.Class]
-	return model.Errorf(model.CodeOverloaded, "admit request",
-		"too many requests %s are in flight on this node; try again", whose)
+	g.remove(s)
+	g.holders[c.Class][s] = c
+	g.count(c, 1)
+	g.mu.Unlock()
+	if victim != nil {
+		g.preempted()
+		victim.disconnect()
+	}
+	return nil
 }
 
-func (g *Gate) leave(c Claim) { g.slots[c.Class].Release(c.Owner, 1) }
+// victimSample is how many holders of slots are compared. It bounds the cost of a rejection. A share that is large
+// enough to keep others out is in nearly every sample.
+const victimSample = 64
+
+// victimFor returns the request that has waited longest for its client among those that c outranks, or nil. A request
+// that the server is working on is never chosen.
+func (g *Gate) victimFor(c Claim) (victim *Session) {
+	var longest time.Time
+	seen := 0
+	for s, other := range g.holders[c.Class] {
+		if since, waits := s.waitingSince(); waits && (victim == nil || since.Before(longest)) && g.outranks(c, other) {
+			victim, longest = s, since
+		}
+		if seen++; seen == victimSample {
+			break
+		}
+	}
+	return victim
+}
+
+// outranks reports whether other holds more than twice as many slots as c, in the widest share in which they differ.
+// The factor keeps two busy shares from disconnecting each other's requests in turn.
+func (g *Gate) outranks(c, other Claim) bool {
+	theirs := other.shares()
+	for i, mine := range c.shares() {
+		if mine != theirs[i] {
+			return g.held[theirs[i]] > 2*g.held[mine]
+		}
+	}
+	return false
+}
+
+// leave returns the slot of s, unless it has been taken away.
+func (g *Gate) leave(s *Session) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.remove(s)
+}
+
+func (g *Gate) remove(s *Session) {
+	for _, holders := range g.holders {
+		if c, holds := holders[s]; holds {
+			delete(holders, s)
+			g.count(c, -1)
+			return
+		}
+	}
+}
+
+func (g *Gate) count(c Claim, change int) {
+	shares := c.shares()
+	for i, share := range shares {
+		if i > 0 && share == shares[i-1] {
+			continue
+		}
+		if n := g.held[share] + change; n > 0 {
+			g.held[share] = n
+		} else {
+			delete(g.held, share)
+		}
+	}
+}

@@ -1,7 +1,9 @@
 package admission
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +18,8 @@ type Check func(now time.Time) error
 // that a request needs no separate timer or context. The zero value is ready to use; any goroutine may call it.
 type Session struct {
 	revoked atomic.Pointer[model.Error] // never reset: the connection ends with the request
+	waiting [2]atomic.Int64             // by Direction: since when, in Unix nanoseconds; 0: not waiting
+	conn    io.Closer                   // set by Open
 
 	mu            sync.Mutex
 	gate          *Gate // nil while no slot is held
@@ -27,12 +31,36 @@ type Session struct {
 	cancel        context.CancelFunc
 }
 
-// Open records when the connection was accepted.
-func (s *Session) Open(now time.Time) {
+// Open records when the connection was accepted. conn is closed if a request loses its slot to another.
+func (s *Session) Open(conn io.Closer, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.since = now
+	s.conn, s.since = conn, now
 }
+
+// Direction is the direction in which a request waits for its client.
+type Direction int
+
+// The directions.
+const (
+	Reading Direction = iota
+	Writing
+)
+
+// BeginWait records that the request waits for its client until EndWait. Meanwhile it may lose its slot. Open must have
+// been called.
+func (s *Session) BeginWait(d Direction, now time.Time) { s.waiting[d].Store(now.UnixNano()) }
+
+// EndWait records that the request no longer waits for its client.
+func (s *Session) EndWait(d Direction) { s.waiting[d].Store(0) }
+
+func (s *Session) waitingSince() (since time.Time, waits bool) {
+	nanos := cmp.Or(s.waiting[Writing].Load(), s.waiting[Reading].Load())
+	return time.Unix(0, nanos), nanos != 0
+}
+
+// disconnect must not take s.mu: the caller holds that of another session.
+func (s *Session) disconnect() { _ = s.conn.Close() } // the connection's own goroutine meets the error
 
 // Admit takes a slot for the current request in place of the one it holds, or returns overloaded. check may be nil.
 func (s *Session) Admit(g *Gate, c Claim, check Check) error {
@@ -42,11 +70,8 @@ func (s *Session) Admit(g *Gate, c Claim, check Check) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.gate == nil || s.claim != c {
-		if err := g.enter(c); err != nil {
+		if err := g.enter(s, c); err != nil {
 			return err
-		}
-		if s.gate != nil {
-			s.gate.leave(s.claim)
 		}
 	}
 	s.gate, s.claim, s.check = g, c, check
@@ -68,7 +93,7 @@ func (s *Session) Finish(now time.Time) {
 	if s.gate == nil {
 		return
 	}
-	s.gate.leave(s.claim)
+	s.gate.leave(s)
 	if s.claim.Class != Anonymous {
 		s.since = now
 	}

@@ -49,7 +49,7 @@ func Read(c *request.Call) error {
 	held := c.Share(credit.Small) // a client may stall while it reads the answer
 	paths, ranges, err := readPaths(c, &held)
 	if err == nil {
-		err = held.Take(2*files.CrowdedPieceBytes + files.SendBytes)
+		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes)
 	}
 	st := &tarStream{s: c.Env, tenant: tenant, paths: paths, held: held, route: c.Route, start: c.Start,
 		id: string(c.RequestID)}
@@ -68,7 +68,7 @@ func Read(c *request.Call) error {
 	for _, f := range st.ahead {
 		c.SetConsistencyHeader(f.unchecked())
 	}
-	st.tar, st.buf = tar.NewWriter(&st.out), files.CrowdedPieces.Get().(*[]byte)
+	st.tar, st.buf = tar.NewWriter(&st.out), request.CrowdedPieces.Get().(*[]byte)
 	h := &c.HTTP.Response.Header
 	h.SetContentType(TypeTar)
 	h.Set("Cache-Control", "no-store")
@@ -352,7 +352,7 @@ func (st *tarStream) Close() error {
 		st.s.Meters.CutResponses.Inc()
 	}
 	st.src.Close(st.base)
-	files.CrowdedPieces.Put(st.buf)
+	request.CrowdedPieces.Put(st.buf)
 	st.held.Close()
 	st.route.Metrics.Observe(fasthttp.StatusOK, time.Since(st.start))
 	return nil

@@ -108,6 +108,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 		return n, err
 	}
 	silent := time.Now() // since then the client has sent nothing
+	c.Session.BeginWait(admission.Reading, silent)
+	defer c.Session.EndWait(admission.Reading)
 	wait := c.owner.limits.CrowdedStallTimeout
 	for {
 		if err := c.Session.Revoked(); err != nil {
@@ -140,6 +142,8 @@ func (c *Conn) Read(p []byte) (int, error) {
 func (c *Conn) Write(p []byte) (int, error) {
 	written := 0
 	silent := time.Now() // since then the client has taken nothing
+	c.Session.BeginWait(admission.Writing, silent)
+	defer c.Session.EndWait(admission.Writing)
 	wait := c.owner.limits.CrowdedStallTimeout
 	for {
 		start, discarded := time.Now(), c.discarded.Load()

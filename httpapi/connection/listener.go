@@ -100,7 +100,7 @@ func (l *Listener) Admit(c net.Conn) *Conn {
 		return nil
 	}
 	wrapped := &Conn{Conn: c, owner: l, source: key}
-	wrapped.Session.Open(now)
+	wrapped.Session.Open(c, now)
 	l.open[wrapped] = struct{}{}
 	l.Opened.Add(1)
 	if key.Addr.IsValid() {

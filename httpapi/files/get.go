@@ -14,10 +14,6 @@ import (
 	"tiercel/messages"
 )
 
-// SmallFileBytes is the size of the largest file that is read into the response's own buffer, which lives as long as
-// its connection.
-const SmallFileBytes = 16 << 10
-
 // MaxResolves bounds how often a read starts over because its version went away.
 const MaxResolves = 4
 
@@ -118,7 +114,7 @@ func sendVersion(c *request.Call, ctx context.Context, src *Source, cond *readCo
 			return err
 		}
 	}
-	if spans == nil && row.SizeBytes <= SmallFileBytes {
+	if spans == nil && row.SizeBytes <= request.SmallFileBytes {
 		return sendSmall(c, ctx, src)
 	}
 	return sendStream(c, ctx, src, spans)

@@ -147,8 +147,8 @@ func PutError(reply *messages.PutReply, err error) error {
 
 // putContext returns the context of a PUT with a body of size bytes; -1 means unknown.
 func putContext(c *request.Call, size int64) (context.Context, context.CancelFunc) {
-	if size < 0 || size > SmallFileBytes {
+	if size < 0 || size > request.SmallFileBytes {
 		return c.Context(PutTime(c, size))
 	}
-	return c.SharedContext(&c.Env.SmallPuts, PutTime(c, SmallFileBytes))
+	return c.SharedContext(&c.Env.SmallPuts, PutTime(c, request.SmallFileBytes))
 }

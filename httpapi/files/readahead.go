@@ -11,7 +11,7 @@ import (
 // different replicas.
 const ReadAheadPieces = 4
 
-// fetch is a piece of content that is read while earlier ones are sent. Its buffer counts in Server.streams.
+// fetch is a piece of content that is read while earlier ones are sent. Its buffer counts in Env.Streams.
 type fetch struct {
 	parse.Span
 	src    Source // a copy, because reading changes it
@@ -41,18 +41,18 @@ func (st *stream) readPiece(rest parse.Span) ([]byte, error) {
 // readAhead starts fetches while the content comes from other nodes. It leaves half of the large buffers to other
 // responses. On this node's disk, the kernel reads ahead.
 func (st *stream) readAhead(rest parse.Span) {
-	if !st.large || !st.s.Gateway.Remote(st.src.extents[st.src.at]) {
+	if cap(*st.buf) < request.PieceBytes || !st.s.Gateway.Remote(st.src.extents[st.src.at]) {
 		return
 	}
 	if n := len(st.ahead); n > 0 {
 		rest.From = st.ahead[n-1].To
 	}
-	for len(st.ahead) < ReadAheadPieces && rest.From < rest.To && st.s.Streams.Load() < MaxLargePieces/2 {
-		st.s.Streams.Add(1)
+	for len(st.ahead) < ReadAheadPieces && rest.From < rest.To && st.s.Streams.Load() < request.MaxLargePieces/2 {
+		buf := st.s.TakePiece()
 		ctx, cancel := context.WithTimeout(st.base, st.s.Config.RequestTimeout)
 		f := &fetch{
-			Span: parse.Span{From: rest.From, To: min(rest.To, rest.From+PieceBytes)},
-			src:  st.src, buf: largePieces.Get().(*[]byte), done: make(chan struct{}), cancel: cancel,
+			Span: parse.Span{From: rest.From, To: min(rest.To, rest.From+int64(cap(*buf)))},
+			src:  st.src, buf: buf, done: make(chan struct{}), cancel: cancel,
 		}
 		st.ahead, rest.From = append(st.ahead, f), f.To
 		go func() {
@@ -66,6 +66,5 @@ func (st *stream) readAhead(rest parse.Span) {
 func endFetch(s *request.Env, f *fetch) {
 	f.cancel()
 	<-f.done
-	largePieces.Put(f.buf)
-	s.Streams.Add(-1)
+	s.ReturnPiece(f.buf)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -15,21 +14,6 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
-)
-
-// Sizes of the pieces of a streamed response.
-const (
-	// PieceBytes is how much content is read, verified and written at a time.
-	PieceBytes = 1 << 20
-	// CrowdedPieceBytes is the same once more than MaxLargePieces responses are
-	// streamed at once: memory must not grow with the number of slow readers.
-	CrowdedPieceBytes = 128 << 10
-	MaxLargePieces    = 64
-)
-
-var (
-	largePieces   = sync.Pool{New: func() any { b := make([]byte, 0, PieceBytes); return &b }}
-	CrowdedPieces = sync.Pool{New: func() any { b := make([]byte, 0, CrowdedPieceBytes); return &b }}
 )
 
 // segment is one part of a streamed response: literal bytes, then content.
@@ -49,7 +33,6 @@ type stream struct {
 	segments []segment
 	first    []byte // the piece that was read ahead, to be sent after its head
 	buf      *[]byte
-	large    bool
 	ahead    []*fetch // the next pieces of the first segment, in order
 	rest     []byte   // of the chunk that Read is in
 	left     int64    // bytes of the response still to come
@@ -81,7 +64,7 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 		st.left += int64(len(seg.head)) + seg.Bytes()
 	}
 	st.status, st.src.Streams, st.src.ranges = status, true, len(spans) > 1
-	st.acquire()
+	st.buf = c.Env.TakePiece()
 	if err := st.readFirst(ctx); err != nil {
 		st.giveBack()
 		return err
@@ -99,27 +82,13 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 	return nil
 }
 
-// acquire takes a buffer, a smaller one when many are in use.
-func (st *stream) acquire() {
-	if st.large = st.s.Streams.Add(1) <= MaxLargePieces; st.large {
-		st.buf = largePieces.Get().(*[]byte)
-	} else {
-		st.buf = CrowdedPieces.Get().(*[]byte)
-	}
-}
-
 // giveBack returns the buffers and ends the pin.
 func (st *stream) giveBack() {
 	for _, f := range st.ahead {
 		endFetch(st.s, f)
 	}
 	st.src.Close(st.base)
-	st.s.Streams.Add(-1)
-	if st.large {
-		largePieces.Put(st.buf)
-	} else {
-		CrowdedPieces.Put(st.buf)
-	}
+	st.s.ReturnPiece(st.buf)
 	st.buf = nil
 }
 

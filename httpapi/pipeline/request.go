@@ -14,9 +14,20 @@ import (
 type Caller struct {
 	Who    *model.Principal // nil for a request without credentials
 	Tenant string
+	// Grant identifies the presigned URL or form of a sender who does not have the key of Who. It is empty otherwise.
+	Grant string
 	// Check returns an error once the credentials are revoked or have expired. It is nil if there are none. It is
 	// called from any goroutine, also after the handler has returned.
 	Check func(now time.Time) error
+}
+
+// MemoryOwner returns the share of memory that the caller's bodies count against. Senders without a key have one beside
+// that of their tenant, so that they cannot stop the tenant's own uploads.
+func (c Caller) MemoryOwner() string {
+	if c.Who == nil || c.Grant != "" {
+		return c.Tenant + " guests" // no tenant has such a name
+	}
+	return c.Tenant
 }
 
 // Request is the server's side of one request. It must not be used after the handler has returned.
@@ -33,6 +44,9 @@ type Request interface {
 	Reserve(bytes int64) error
 	// Body returns the body as it was sent. Its errors are *model.Error; io.EOF means that all of it has arrived.
 	Body() io.Reader
+	// Send makes length bytes of content the body of the response, and closes content after them or after an error. It
+	// reads the first piece at once, while an error can still be the response.
+	Send(content io.ReadCloser, length int64) error
 }
 
 // Protocol answers the requests of one listener.

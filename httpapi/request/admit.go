@@ -30,7 +30,7 @@ func (c *Call) admitREST() error {
 	if needs.Open {
 		return nil
 	}
-	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant}
+	claim := admission.Claim{Class: admission.Tenant, Owner: c.Who.Tenant, Credential: c.Who.Name}
 	switch {
 	case !c.Who.Cluster():
 	case needs.Tenant:

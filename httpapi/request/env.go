@@ -30,7 +30,7 @@ type Env struct {
 	idPrefix string
 	requests atomic.Uint64
 	InFlight atomic.Int64 // for the metrics; gate has the limits
-	Streams  atomic.Int64 // large buffers that streamed responses hold
+	Streams  atomic.Int64 // buffers that streamed responses hold
 	Stopping atomic.Bool  // each connection ends after its next answer
 
 	Gate      *admission.Gate
@@ -48,8 +48,8 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 		return s.Gate.Crowded() || s.Batches.short() || s.Spooled.short() || short()
 	}
 	s.Meters = meters.New(s.Config.Registry)
-	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests), credit.NewPool(linkTurns)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
+	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

@@ -50,10 +50,18 @@ func (r *protocolCall) Admit(caller pipeline.Caller) error {
 	if caller.Who == nil {
 		return (*Call)(r).admitAnonymous()
 	}
-	tenant := cmp.Or(caller.Tenant, caller.Who.Tenant, model.DefaultTenant)
-	err := (*Call)(r).admit(admission.Claim{Class: admission.Tenant, Owner: tenant}, caller.Check)
-	if err != nil || r.reserved.Of != r.Env.anonymous {
+	caller.Tenant = cmp.Or(caller.Tenant, caller.Who.Tenant, model.DefaultTenant)
+	claim := admission.Claim{
+		Class: admission.Tenant, Owner: caller.Tenant, Credential: caller.Who.Name, Grant: caller.Grant,
+	}
+	if caller.Grant != "" {
+		claim.Credential += " presigned"
+	}
+	if err := (*Call)(r).admit(claim, caller.Check); err != nil {
 		return err
+	}
+	if r.owner = caller.MemoryOwner(); r.reserved.Of != r.Env.anonymous {
+		return nil
 	}
 	// The memory of a form moves to its tenant, too.
 	early := r.reserved

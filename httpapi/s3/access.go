@@ -20,6 +20,13 @@ func (r *request) authenticate() (err error) {
 	if err == nil {
 		r.Caller, err = r.identify(r.accessKey(), r.param(paramTenant))
 	}
+	switch {
+	case err != nil || r.signed == nil:
+	case r.form != nil:
+		r.Grant = r.form.Fields["policy"]
+	case len(r.http.Request.Header.Peek("Authorization")) == 0:
+		r.Grant = r.bucket + "/" + r.key
+	}
 	return err
 }
 

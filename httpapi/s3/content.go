@@ -21,6 +21,7 @@ const fieldBodyHash = "x-amz-content-sha256"
 // body that does not match the sums that its client sent.
 type content struct {
 	body    io.Reader
+	owner   string             // of the memory that it takes
 	size    int64              // -1: unknown
 	sent    sum                // its value is empty if it comes in a trailer, or if the client sent none
 	trailer *signature.Payload // nil if there is no checksum in a trailer
@@ -68,7 +69,7 @@ func (r *request) openBody() (err error) {
 }
 
 func (r *request) newContent() (c *content, err error) {
-	c = &content{size: -1}
+	c = &content{size: -1, owner: r.MemoryOwner()}
 	var hasMD5 bool
 	if c.sentMD5, hasMD5 = r.lookupField("content-md5"); hasMD5 && !checksum.MD5.Valid(c.sentMD5) {
 		return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").
@@ -131,6 +132,7 @@ func (c *content) into(req *model.PutRequest) (*model.PutRequest, error) {
 			return nil, cmp.Or(err, error(s3err.IncompleteBody))
 		}
 	}
+	req.MemoryOwner = c.owner
 	if req.Body, req.Size, req.Late = c, c.size, c.late; c.sentMD5 == "" {
 		req.Digest = c.md5 // the store computes it while it writes to disk
 	}

@@ -53,12 +53,11 @@ func (r *request) getObject() error {
 	} else {
 		content, err := r.Store.Content(r.ctx, r.Tenant, r.path, row, s.from, s.length)
 		if err == nil {
-			content, err = readAhead(content, int64(s.length))
+			err = r.front.Send(content, int64(s.length))
 		}
 		if err != nil {
 			return err
 		}
-		r.http.SetBodyStream(content, int(s.length))
 	}
 	if r.describe(row); partial {
 		r.http.SetStatusCode(http.StatusPartialContent)
@@ -116,7 +115,7 @@ func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial 
 
 // describe sets the headers of an object. The sandbox keeps a stored page from running scripts on this origin.
 func (r *request) describe(row *messages.FileRow) {
-	head, meta := &r.http.Response.Header, model.DecodeMeta(row.Meta)
+	head, meta := &r.http.Response.Header, model.DecodeHeaders(row.Meta)
 	head.SetContentType(cmp.Or(r.param("response-content-type"), row.ContentType, defaultType))
 	head.SetLastModified(modified(row))
 	head.Set("ETag", etagOf(row))
@@ -135,8 +134,8 @@ func (r *request) describe(row *messages.FileRow) {
 	}
 	r.setHeader(headerVersion, cmp.Or(versionHeader(row), r.version))
 	r.describeLock(row)
-	r.setHeader(fieldRedirect, meta.System[metaRedirect])
-	if all := meta.System[metaTags]; all != "" {
+	r.setHeader(fieldRedirect, metaRedirect.In(row.Meta))
+	if all := metaTags.In(row.Meta); all != "" {
 		head.Set("x-amz-tagging-count", strconv.Itoa(len(storedTags(all))))
 	}
 }

@@ -1,10 +1,9 @@
 package s3
 
 import (
-	"io"
+	"net/http"
 	"strings"
 	"testing"
-	"testing/iotest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -17,11 +16,6 @@ func TestGet_ReleasesItsContent(t *testing.T) {
 	s.want("", "writer", "PUT /pail/a", "content")
 	assert.Len(t, s.want("", "reader", "GET /pail/a", "", "Range: bytes=2-"), 5)
 	assert.Zero(t, s.store.open)
-
-	closed := false
-	_, err := readAhead(&pinnedContent{iotest.ErrReader(io.ErrUnexpectedEOF), func() { closed = true }}, 7)
-	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
-	assert.True(t, closed, "the first read has failed")
 }
 
 func TestGet_SandboxesEveryResponseAndIgnoresPoisonedMetadata(t *testing.T) {
@@ -36,6 +30,28 @@ func TestGet_SandboxesEveryResponseAndIgnoresPoisonedMetadata(t *testing.T) {
 			assert.Contains(t, response.Header.String(), want)
 		}
 		assert.NotContains(t, response.Header.String(), "img-src")
+	}
+}
+
+func TestPut_WithoutAKeyUsesAnotherShareThanTheTenant(t *testing.T) {
+	s, owner := newSite(t), ""
+	body, header := signedForm(map[string]string{"key": "a"})
+	for _, c := range []struct {
+		req        *http.Request
+		grant, own bool
+	}{
+		{s.request("writer", "PUT /pail/a", "x"), false, true},
+		{s.request("", s.presigned("writer", "PUT /pail/a"), "x"), true, false},
+		{s.request("", "POST /pail", body, header), true, false},
+	} {
+		s.store.beforePut = func(req *model.PutRequest) error {
+			owner = req.MemoryOwner
+			return nil
+		}
+		s.answers("", c.req)
+		assert.Equal(t, c.grant, s.front.caller.Grant != "", "grant")
+		assert.Equal(t, c.own, owner == model.DefaultTenant, "memory of %q", owner)
+		assert.NotEmpty(t, owner)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -49,13 +50,28 @@ type request struct {
 
 	content  *content // of a body that is streamed
 	document []byte   // a body that is not
+
+	space struct { // for the fields above, so that an ordinary request needs no allocation for them
+		object     object
+		query, amz [8]signature.Param
+	}
 }
+
+// requests holds unused requests. Allocating one costs a tenth of a small GET.
+var requests = sync.Pool{New: func() any { return new(request) }}
 
 func (s *Server) newRequest(ctx *fasthttp.RequestCtx, front pipeline.Request) *request {
 	ctx.Response.Header.DisableNormalizing() // clients show the names of metadata as they arrive
-	return &request{
-		Server: s, http: ctx, front: front, ctx: front.Context(), method: string(ctx.Method()), object: &object{},
-	}
+	r := requests.Get().(*request)
+	r.Server, r.http, r.front, r.ctx, r.method = s, ctx, front, front.Context(), string(ctx.Method())
+	r.object, r.query, r.amz = &r.space.object, r.space.query[:0], r.space.amz[:0]
+	return r
+}
+
+// release clears r for reuse. Nothing that outlives the handler may refer to r.
+func (r *request) release() {
+	*r = request{}
+	requests.Put(r)
 }
 
 var errInvalidURI = s3err.New(http.StatusBadRequest, "InvalidURI", "The specified URI couldn't be parsed.")

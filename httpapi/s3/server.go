@@ -83,6 +83,7 @@ func New(cfg Config) *Server {
 // Serve implements pipeline.Protocol.
 func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 	r := s.newRequest(ctx, front)
+	defer r.release()
 	err := r.parse()
 	if err == nil {
 		err = r.check()
@@ -99,6 +100,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx, front pipeline.Request) {
 // Expect implements pipeline.Protocol. A form passes, because its signature is in its body.
 func (s *Server) Expect(ctx *fasthttp.RequestCtx, front pipeline.Request) bool {
 	r := s.newRequest(ctx, front)
+	defer r.release()
 	err := r.parse()
 	if err == nil && r.op.body != bodyForm {
 		err = r.check()

@@ -123,6 +123,7 @@ type front struct {
 	body     io.Reader
 	caller   pipeline.Caller
 	reserved int64
+	response *fasthttp.Response
 }
 
 func (*front) ID() string               { return "id-1" }
@@ -139,6 +140,12 @@ func (f *front) Reserve(bytes int64) error {
 	return nil
 }
 
+func (f *front) Send(content io.ReadCloser, length int64) error {
+	body, err := io.ReadAll(io.LimitReader(content, length))
+	f.response.SetBody(body)
+	return cmp.Or(err, content.Close())
+}
+
 // send returns the response to a request, and the code of its error or "".
 func (s *site) send(req *http.Request) (response *fasthttp.Response, code string) {
 	ctx := &fasthttp.RequestCtx{}
@@ -152,7 +159,7 @@ func (s *site) send(req *http.Request) (response *fasthttp.Response, code string
 		ctx.Request.Header.Set(name, req.Header.Get(name))
 	}
 	ctx.Request.Header.SetContentLength(int(req.ContentLength))
-	s.front = &front{body: req.Body}
+	s.front = &front{body: req.Body, response: &ctx.Response}
 	s.server.Serve(ctx, s.front)
 	var failed struct{ Code string }
 	if ctx.Response.StatusCode() >= 400 {

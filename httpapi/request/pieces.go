@@ -1,0 +1,110 @@
+package request
+
+import (
+	"cmp"
+	"io"
+	"sync"
+)
+
+// Sizes of the pieces of a response.
+const (
+	// SmallFileBytes is the most content that is read into the response instead of being streamed.
+	SmallFileBytes = 16 << 10
+	// PieceBytes is how much content is read, verified and written at a time.
+	PieceBytes = 1 << 20
+	// CrowdedPieceBytes is the same once more than MaxLargePieces responses are streamed at once. Memory must not grow
+	// by a large piece for each slow reader.
+	CrowdedPieceBytes = 128 << 10
+	MaxLargePieces    = 64
+)
+
+var (
+	largePieces = sync.Pool{New: func() any { b := make([]byte, 0, PieceBytes); return &b }}
+	// CrowdedPieces holds empty *[]byte with a capacity of CrowdedPieceBytes.
+	CrowdedPieces = sync.Pool{New: func() any { b := make([]byte, 0, CrowdedPieceBytes); return &b }}
+)
+
+// TakePiece returns an empty buffer for a streamed response, a smaller one when many are in use.
+func (s *Env) TakePiece() *[]byte {
+	if s.Streams.Add(1) <= MaxLargePieces {
+		return largePieces.Get().(*[]byte)
+	}
+	return CrowdedPieces.Get().(*[]byte)
+}
+
+// ReturnPiece takes back a buffer of TakePiece.
+func (s *Env) ReturnPiece(buf *[]byte) {
+	if s.Streams.Add(-1); cap(*buf) == PieceBytes {
+		largePieces.Put(buf)
+	} else {
+		CrowdedPieces.Put(buf)
+	}
+}
+
+// Send implements pipeline.Request.
+func (r *protocolCall) Send(content io.ReadCloser, length int64) error {
+	response := &r.HTTP.Response
+	if length <= SmallFileBytes {
+		body := append(response.SwapBody(nil)[:0], make([]byte, length)...)
+		_, err := io.ReadFull(content, body)
+		response.SwapBody(body)
+		return cmp.Or(err, content.Close())
+	}
+	p := &pieces{env: r.Env, content: content, buf: r.Env.TakePiece()}
+	if err := p.fill(); err != nil {
+		return cmp.Or(err, p.Close())
+	}
+	response.SetBodyStream(p, int(length))
+	return nil
+}
+
+// pieces is the body of a streamed response of another protocol.
+type pieces struct {
+	env     *Env
+	content io.ReadCloser
+	buf     *[]byte
+	unsent  []byte // of buf
+}
+
+// fill reads the next piece if the last one has been sent. It returns io.EOF at the end.
+func (p *pieces) fill() error {
+	if len(p.unsent) > 0 {
+		return nil
+	}
+	buf := (*p.buf)[:cap(*p.buf)]
+	n, err := io.ReadAtLeast(p.content, buf, 1)
+	p.unsent = buf[:n]
+	return err
+}
+
+// Read implements io.Reader.
+func (p *pieces) Read(to []byte) (int, error) {
+	err := p.fill()
+	n := copy(to, p.unsent)
+	p.unsent = p.unsent[n:]
+	return n, err
+}
+
+// WriteTo sends whole pieces, without the copy that Read needs.
+func (p *pieces) WriteTo(w io.Writer) (total int64, err error) {
+	for err = p.fill(); err == nil; err = p.fill() {
+		n, err := w.Write(p.unsent)
+		if total, p.unsent = total+int64(n), nil; err != nil {
+			return total, err
+		}
+	}
+	if err == io.EOF {
+		err = nil
+	}
+	return total, err
+}
+
+// Close returns the buffer and closes the content.
+func (p *pieces) Close() error {
+	if p.buf == nil {
+		return nil
+	}
+	p.env.ReturnPiece(p.buf)
+	p.buf, p.unsent = nil, nil
+	return p.content.Close()
+}
