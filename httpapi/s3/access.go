@@ -24,7 +24,7 @@ func (r *request) authenticate() (err error) {
 	case err != nil || r.signed == nil:
 	case r.form != nil:
 		r.Grant = r.form.Fields["policy"]
-	case len(r.http.Request.Header.Peek("Authorization")) == 0:
+	case r.field("authorization") == "":
 		r.Grant = r.bucket + "/" + r.key
 	}
 	return err

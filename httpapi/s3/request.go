@@ -54,6 +54,7 @@ type request struct {
 	space struct { // for the fields above, so that an ordinary request needs no allocation for them
 		object     object
 		query, amz [8]signature.Param
+		headers    [16]signature.Param
 	}
 }
 
@@ -125,7 +126,7 @@ func (r *request) parseTarget() (err error) {
 	}
 	r.wire = signature.Request{
 		Method: r.method, Host: host, RawPath: rawPath, Path: path, HostBucket: hostBucket(host, r.Domain),
-		Query: r.query, Header: head,
+		Query: r.query, Header: head, Headers: signature.AppendHeaders(r.space.headers[:0], head),
 	}
 	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
 		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
@@ -149,8 +150,8 @@ func hostBucket(host, domain string) string {
 	return ""
 }
 
-func isAmz[T string | []byte](name T) bool {
-	return len(name) > len("x-amz-") && strings.EqualFold(string(name[:len("x-amz-")]), "x-amz-")
+func isAmz(name string) bool {
+	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
 }
 
 // collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature
@@ -160,18 +161,17 @@ func (r *request) collectFields() error {
 		return nil
 	}
 	count := 0
-	for name, value := range r.http.Request.Header.All() {
-		if !isAmz(name) {
+	for _, h := range r.wire.Headers {
+		if !isAmz(h.Name) {
 			continue
 		}
 		if count++; count > maxParams {
 			return s3err.InvalidRequest("the request has more than %d x-amz-* headers", maxParams)
 		}
-		lower := strings.ToLower(string(name))
-		if i := indexOf(r.amz, lower); i >= 0 {
-			r.amz[i].Value += "," + string(value)
+		if i := indexOf(r.amz, h.Name); i >= 0 {
+			r.amz[i].Value += "," + h.Value
 		} else {
-			r.amz = append(r.amz, signature.Param{Name: lower, Value: string(value)})
+			r.amz = append(r.amz, h)
 		}
 	}
 	for _, p := range r.query {
@@ -204,8 +204,7 @@ func (r *request) lookupField(name string) (value string, found bool) {
 		value, found = r.form.Fields[name]
 		return value, found
 	}
-	sent := r.http.Request.Header.Peek(name)
-	return string(sent), sent != nil
+	return lookup(r.wire.Headers, name)
 }
 
 func (r *request) field(name string) string {

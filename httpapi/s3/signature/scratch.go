@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/valyala/fasthttp"
+
 	"tiercel/httpapi/s3/s3err"
 )
 
@@ -25,11 +27,12 @@ type header struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
-// newScratch indexes the headers of a request, so that a lookup does not scan all of them.
-func newScratch(r *Request) *scratch {
+// AppendHeaders appends copies of the headers of a request, with names in lower case. They share one allocation.
+func AppendHeaders(to []Param, from *fasthttp.RequestHeader) []Param {
 	s, _ := scratches.Get().(*scratch)
+	defer s.release()
 	s.text, s.ends = s.text[:0], s.ends[:0]
-	for name, value := range r.Header.All() {
+	for name, value := range from.All() {
 		for _, c := range name {
 			if 'A' <= c && c <= 'Z' {
 				c += 'a' - 'A'
@@ -40,12 +43,20 @@ func newScratch(r *Request) *scratch {
 		s.text = append(s.text, value...)
 	}
 	all, start := string(s.text), 0
-	s.headers = append(s.headers[:0], header{name: "host", value: r.Host})
 	for i := 0; i < len(s.ends); i += 2 {
-		if name := all[start:s.ends[i]]; name != "host" {
-			s.headers = append(s.headers, header{name: name, value: all[s.ends[i]:s.ends[i+1]]})
+		to, start = append(to, Param{all[start:s.ends[i]], all[s.ends[i]:s.ends[i+1]]}), s.ends[i+1]
+	}
+	return to
+}
+
+// newScratch sorts the headers of a request, so that a lookup does not scan all of them.
+func newScratch(r *Request) *scratch {
+	s, _ := scratches.Get().(*scratch)
+	s.headers = append(s.headers[:0], header{name: "host", value: r.Host})
+	for _, h := range r.Headers {
+		if h.Name != "host" {
+			s.headers = append(s.headers, header{name: h.Name, value: h.Value})
 		}
-		start = s.ends[i+1]
 	}
 	s.sortHeaders()
 	return s

@@ -13,7 +13,7 @@ import (
 // maxSkew is the largest accepted difference between the time of a request and the server's clock.
 const maxSkew = 15 * time.Minute
 
-// Param is a decoded query parameter.
+// Param is a decoded query parameter, or a header.
 type Param struct{ Name, Value string }
 
 // Request holds the parts of a request that a signature covers.
@@ -22,6 +22,7 @@ type Request struct {
 	RawPath, Path string // as on the wire; percent-decoded once
 	HostBucket    string // the bucket that the host names, or ""
 	Query         []Param
+	Headers       []Param                 // AppendHeaders of Header
 	Header        *fasthttp.RequestHeader // never modified; Query is decoded from its request URI
 }
 

@@ -69,6 +69,7 @@ func (w wire) parse() *Request {
 	rawPath, query, _ := strings.Cut(string(h.RequestURI()), "?")
 	path, _ := url.PathUnescape(rawPath)
 	r := &Request{Method: w.method, Host: string(h.Host()), RawPath: rawPath, Path: path, Header: h}
+	r.Headers = AppendHeaders(nil, h)
 	if bucket, found := strings.CutSuffix(r.Host, ".s3.test"); found {
 		r.HostBucket = bucket
 	}
