@@ -38,7 +38,7 @@ VERSION_4   ?= d6e1d0b6eb164a2f4b1570e2d127e2c2f9a41a52
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
 # lock at every start.
 RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./clients/go \
-	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files
+	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \

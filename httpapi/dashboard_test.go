@@ -55,7 +55,9 @@ func TestOrigin_OtherSitesCannotUseTheWellKnownS3Key(t *testing.T) {
 	require.NoError(t, err)
 	nothing := otherProtocol(func(*fasthttp.RequestCtx, pipeline.Request) {})
 	go inMemory(t, Config{}).server.ServeProtocol(ln, "s3", nothing)
-	for origin, want := range map[string]int{"": 200, "http://localhost:3000": 200, "https://evil.example": 403} {
+	for origin, want := range map[string]int{
+		"": 200, "http://localhost:3000": 200, "https://evil.example": 403, "http://localhost.evil.example": 403,
+	} {
 		req, err := http.NewRequest("POST", "http://"+ln.Addr().String()+"/bucket", nil)
 		require.NoError(t, err)
 		req.Header.Set("Origin", origin)

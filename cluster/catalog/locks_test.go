@@ -54,6 +54,30 @@ func TestLock_VersioningStaysEnabledUntilTheDirectoryIsEmpty(t *testing.T) {
 	r.refuses(model.CodeConflict, put)
 }
 
+func TestLock_ADirectoryWithOnlyOldVersionsIsNotEmpty(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(lockRule("/m/", model.Compliance, 60))
+	r.mustDo(r.put("/m/f", 10))
+	r.mustDo(deleteFile("/m/f", nil))
+	r.refuses(model.CodeConflict, versioning("/m/", off))
+}
+
+func TestLock_ThatIsNotValidIsRefused(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(lockRule("/m/", 0, 0))
+	r.mustDo(r.put("/m/f", 10))
+	const mode = uint32(model.Compliance)
+	for _, lock := range []*messages.ObjectLock{
+		{Mode: mode}, {UntilUnixMs: 9000}, {Mode: mode + 1, UntilUnixMs: 9000},
+		{Mode: mode, UntilUnixMs: 9000, PeriodMs: 1<<64 - 1},
+	} {
+		put := r.put("/m/g", 10)
+		put.GetPutFile().File.Lock = lock
+		r.refuses(model.CodeInvalidArgument, put)
+		r.refuses(model.CodeInvalidArgument, setLock("/m/f", 0, lock))
+	}
+}
+
 func TestLock_NeedsClusterVersion6(t *testing.T) {
 	put := newRig(t).put("/f", 1)
 	put.GetPutFile().File.Lock = legalHold(true)

@@ -149,6 +149,14 @@ func TestPolicy_WhatWouldNotBeEnforcedIsRefused(t *testing.T) {
 	assert.Contains(t, s.want("InvalidArgument", "writer", "PUT /pail?policy", long), "at most 8192")
 }
 
+func TestTheExpectedOwnerMustBeTheTenant(t *testing.T) {
+	s := newSite(t)
+	for _, header := range []string{"X-Amz-Expected-Bucket-Owner: ", "X-Amz-Source-Expected-Bucket-Owner: "} {
+		s.want(forbidden, "writer", "PUT /pail/a", "", "X-Amz-Copy-Source: pail/open/a", header+"acme")
+		s.want("", "writer", "PUT /pail/a", "", "X-Amz-Copy-Source: pail/open/a", header+"default")
+	}
+}
+
 func TestAPresignedPutCannotBeTurnedIntoACopy(t *testing.T) {
 	s := newSite(t)
 	line := s.presigned("writer", "PUT /pail/open/b")

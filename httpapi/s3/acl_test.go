@@ -74,12 +74,14 @@ func TestPublicAccessBlock_EachFlagIsEnforced(t *testing.T) {
 		s := newSite(t)
 		s.want("", "writer", "PUT /pail/a", "", public)
 		s.want("", "writer", "PUT /pail?policy", open)
+		acl := s.want("", "writer", "GET /pail/a?acl", "")
 		s.want("", "writer", putBlock, blockOf(flag))
 		unless := func(name string) string { return map[string]string{name: forbidden}[flag] }
 		s.want(unless("IgnorePublicAcls"), "", "GET /pail/a", "")
 		s.want(unless("RestrictPublicBuckets"), "", "GET /pail/open/a", "")
 		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail/b", "", public)
 		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail?acl", "", public)
+		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail/shut/a?acl", acl)
 		s.want(unless("BlockPublicPolicy"), "writer", "PUT /pail?policy", open)
 		assert.Contains(t, s.want("", "writer", "GET /pail?publicAccessBlock", ""), "<"+flag+">true")
 	}

@@ -68,3 +68,48 @@ func TestLock_IsShownOnlyToCallersWhoMayReadIt(t *testing.T) {
 		assert.Equal(t, want, got)
 	}
 }
+
+// newLockedSite returns a site whose bucket has object lock with a default retention of two years.
+func newLockedSite(t *testing.T) *site {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail?versioning",
+		"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	s.want("", "writer", "PUT /pail?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled"+
+		"</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Years>2</Years></DefaultRetention></Rule>"+
+		"</ObjectLockConfiguration>")
+	return s
+}
+
+func TestLock_ADefaultRetentionInYearsHas365DaysEach(t *testing.T) {
+	s := newLockedSite(t)
+	assert.EqualValues(t, 2*365*24*3600, s.store.versioning[0].Lock.Seconds)
+	assert.Contains(t, s.want("", "reader", "GET /pail?object-lock", ""), "<Years>2<")
+}
+
+func TestLock_IsSetByAnUploadAndByACopyOntoItself(t *testing.T) {
+	s := newLockedSite(t)
+	assertLocked := func(path string) {
+		t.Helper()
+		file := s.store.composed.File
+		row := &messages.FileRow{Lock: file.Lock}
+		assert.Equal(t, path, file.Path)
+		assert.Equal(t, retention{"COMPLIANCE", "2999-01-01T00:00:00.000Z"}, retentionOf(row), path)
+		assert.Equal(t, "ON", holdOf(row), path)
+	}
+	line, etags := s.uploadParts([]string{"a"}, withMode, withDate, withHold)
+	s.want("", "writer", line, completionXML(partXML(1, etags[0])))
+	assertLocked("/pail/a")
+	s.want("", "writer", "PUT /pail/open/a", "", withMode, withDate, withHold,
+		"X-Amz-Copy-Source: pail/open/a", "X-Amz-Metadata-Directive: REPLACE")
+	assertLocked("/pail/open/a")
+}
+
+func TestLock_AChangeNamesItsVersion(t *testing.T) {
+	s := newLockedSite(t)
+	row := s.store.rows["default/pail/open/a"]
+	row.Version, row.Versioned = 16, true
+	for _, query := range []string{"legal-hold", "legal-hold&versionId=16"} {
+		s.want("", "writer", "PUT /pail/open/a?"+query, "<LegalHold><Status>OFF</Status></LegalHold>")
+		assert.EqualValues(t, 16, s.store.change.VersionId, query)
+	}
+}

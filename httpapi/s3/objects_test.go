@@ -94,6 +94,28 @@ func TestCopy_SharesItsSourceUnlessThatKeepsChanging(t *testing.T) {
 	}
 }
 
+func TestCopy_OntoItselfDoesNotUndoAWriteInBetween(t *testing.T) {
+	s := newSite(t)
+	read := s.store.rows["default/pail/open/a"].Version
+	s.store.beforePut = func(req *model.PutRequest) error {
+		assert.Equal(t, []any{req.Path, read}, []any{req.Source, req.SourceVersion})
+		return nil
+	}
+	s.want("", "writer", "PUT /pail/open/a", "", "X-Amz-Copy-Source: pail/open/a", fieldStorageClass+": STANDARD_IA")
+	assert.NotEqual(t, read, s.store.rows["default/pail/open/a"].Version)
+}
+
+func TestParseSourceRange(t *testing.T) {
+	for header, want := range map[string]span{
+		"": {0, 10}, "bytes=0-9": {0, 10}, "bytes=3-": {3, 7}, "bytes=0-10": {}, "bytes=10-": {}, "bytes=5-4": {},
+		"bytes=-4": {},
+	} {
+		got, err := parseSourceRange(header, 10)
+		assert.Equal(t, want, got, header)
+		assert.Equal(t, want.length > 0, err == nil, header)
+	}
+}
+
 func TestKeys_MayHaveEmptySegments(t *testing.T) {
 	s := newSite(t)
 	for _, key := range []string{"/a", "a//b", "/", "//", "a"} {

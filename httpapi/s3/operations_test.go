@@ -2,6 +2,7 @@ package s3
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -180,6 +181,17 @@ func TestOperations_HaveTheActionsThatS3Documents(t *testing.T) {
 		}
 		assert.Contains(t, []string{"", want}, op.versionAction, op.name)
 	}
+}
+
+// The tests above also take from the table which operations need a key. This one has the list of the documentation.
+func TestOperations_ThatAlwaysNeedAKey(t *testing.T) {
+	needsKey := regexp.MustCompile("Copy|DeleteObjects|Create|ListBuckets|Policy|Ownership|PublicAccess|PutObjectLock")
+	eachOperation(t, func(s *site, op *operation) {
+		if needsKey.MatchString(op.name) {
+			s.setPolicy(everywhere("Allow", "*", "s3:*"))
+			assert.True(s.t, s.isDenied(op, "", "", ""), "allowed without a key")
+		}
+	})
 }
 
 func TestAbsentFeatures_AreNotConfiguredAndCannotBe(t *testing.T) {

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"crypto/rand"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -98,6 +99,27 @@ func TestABodyThatDoesNotMatchItsChecksumIsNotStored(t *testing.T) {
 		}
 	}
 	assert.NotContains(t, s.store.rows, "default/pail/a")
+}
+
+func TestAChecksumInATrailerIsVerified(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(allow, "*", "PutObject", "/*"))
+	for sum, code := range map[string]string{"/sUwqQ==": "", "AAAAAA==": "BadDigest"} {
+		s.want(code, "", "PUT /pail/a", "7\r\ncontent\r\n0\r\nx-amz-checksum-crc32:"+sum+"\r\n\r\n",
+			fieldBodyHash+": STREAMING-UNSIGNED-PAYLOAD-TRAILER", "X-Amz-Trailer: x-amz-checksum-crc32",
+			"X-Amz-Decoded-Content-Length: 7")
+	}
+}
+
+func TestHeadersAndParametersAreLimited(t *testing.T) {
+	s := newSite(t)
+	var headers []string
+	for i := range maxParams + 1 {
+		headers = append(headers, fmt.Sprintf("X-Amz-%d: a", i))
+	}
+	s.want(forbidden, "", "GET /pail/open/a?"+strings.Repeat("&", maxParams-1), "", headers[1:]...)
+	s.want("InvalidRequest", "", "GET /pail/open/a", "", headers...)
+	s.want("InvalidURI", "", "GET /pail/open/a?"+strings.Repeat("&", maxParams), "")
 }
 
 func FuzzRequest(f *testing.F) {

@@ -103,3 +103,18 @@ func TestCaller_FailsItsCheckOnceItsKeyChanges(t *testing.T) {
 	delete(s.keys, "writer")
 	require.Error(t, check(time.Now()))
 }
+
+// rotatedKeys has the same keys with another secret.
+type rotatedKeys struct{ Keys }
+
+func (k rotatedKeys) Key(access string, now time.Time) (string, *model.Principal, error) {
+	_, who, err := k.Keys.Key(access, now)
+	return "rotated", who, err
+}
+
+func TestCaller_FailsItsCheckOnceItsSecretIsRotated(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "GET /pail/open/a", "")
+	s.server.Keys = rotatedKeys{s.keys}
+	require.Error(t, s.front.caller.Check(time.Now()))
+}

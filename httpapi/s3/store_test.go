@@ -19,7 +19,10 @@ type rowStore struct {
 	rows          map[string]*messages.FileRow
 	rules         []*messages.LifecycleRule // of all tenants
 	writes, lists uint64
-	change        *messages.ChangeVersion // the last one
+	change        *messages.ChangeVersion   // the last one
+	composed      *messages.ComposeFile     // the last one
+	versioning    []*messages.VersioningRow // the last one that was set
+	unavailable   string                    // a path whose stat fails
 	beforePut     func(*model.PutRequest) error
 	open          int    // readers of content that have not been closed
 	afterList     func() // called once, between the next list and its reply
@@ -53,6 +56,9 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 }
 
 func (s *rowStore) StatVersion(_ context.Context, tenant, path string, _ uint64, _ bool) (*messages.StatReply, error) {
+	if path == s.unavailable {
+		return nil, model.Errorf(model.CodeUnavailable, "stat", "no answer")
+	}
 	if row := s.rows[tenant+path]; row != nil {
 		return &messages.StatReply{Row: row}, nil
 	}
@@ -89,7 +95,7 @@ func (s *rowStore) Delete(
 func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
 	s.mu.Lock()
 	s.lists++
-	reply := &messages.ListReply{}
+	reply := &messages.ListReply{Rules: s.versioning}
 	for _, name := range slices.Sorted(maps.Keys(s.rows)) {
 		if strings.HasPrefix(name, req.Tenant+req.Prefix) {
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
@@ -114,12 +120,14 @@ func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (
 }
 
 func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	s.composed = m
 	s.writes++
 	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes, Meta: m.File.Meta}
 	return &messages.CommandResult{Version: s.writes}, nil
 }
 
-func (s *rowStore) SetVersioning(context.Context, *messages.SetVersioning) error {
+func (s *rowStore) SetVersioning(_ context.Context, m *messages.SetVersioning) error {
+	s.versioning = []*messages.VersioningRow{{Prefix: m.Prefix, State: m.State, Lock: m.Lock}}
 	s.writes++
 	return nil
 }

@@ -36,8 +36,19 @@ func (s *store) Delete(_ context.Context, _, path string, _ *messages.Conditions
 	return &messages.CommandResult{}, nil
 }
 
+// isGone reports whether a write needs a source that does not exist.
+func (s *store) isGone(source string) bool { return source != "" && s.files[source] == nil }
+
+func (s *store) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
+	if s.isGone(req.Source) {
+		return nil, ErrReplaced
+	}
+	s.files[req.Path] = &messages.FileRow{Version: 8}
+	return &messages.PutReply{Row: s.files[req.Path]}, nil
+}
+
 func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
-	if s.races--; s.races >= 0 {
+	if s.races--; s.races >= 0 || s.isGone(m.File.Conditions.Source) {
 		return nil, ErrReplaced
 	}
 	s.files[m.File.Path] = &messages.FileRow{Version: 9}
@@ -92,4 +103,24 @@ func TestComplete_RecognisesOnlyItsOwnRepeat(t *testing.T) {
 		_, err := u.Complete(t.Context(), c)
 		assert.Equal(t, ErrNoUpload, err)
 	}
+}
+
+func TestComplete_FailsIfAnAbortComesFirst(t *testing.T) {
+	s, u, c := begun(0)
+	c.Choose = func(_ *messages.FileAttributes, stored Parts) (Parts, error) {
+		delete(s.files, u.recordPath()) // the abort has not removed the parts yet
+		return stored, nil
+	}
+	_, err := u.Complete(t.Context(), c)
+	assert.Equal(t, ErrNoUpload, err)
+	assert.NotContains(t, s.files, c.Path)
+}
+
+func TestPutPart_StoresNothingAfterAnAbort(t *testing.T) {
+	s, u, _ := begun(0)
+	require.NoError(t, u.Find(t.Context()))
+	require.NoError(t, u.Abort(t.Context()))
+	_, err := u.PutPart(t.Context(), PartName(3), &model.PutRequest{})
+	assert.Equal(t, ErrNoUpload, err)
+	assert.Empty(t, s.files)
 }

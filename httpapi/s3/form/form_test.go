@@ -68,6 +68,14 @@ func TestRead_Limits(t *testing.T) {
 	}
 }
 
+func TestRead_LimitsTheKeyThatFilenamesExpandTo(t *testing.T) {
+	body := encode("key="+strings.Repeat(fileVariable, 100), "file=x")
+	body = strings.ReplaceAll(body, "a.txt", strings.Repeat("a", MaxFieldsBytes/50))
+	if _, _, err := readAll(strings.NewReader(body)); err != errFieldsTooLarge {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestRead_ACutOffFormFails(t *testing.T) {
 	body, broken := encode("key=k", "file=content"), errors.New("broken")
 	for i := range len(body) - len("--\r\n") {
@@ -101,6 +109,7 @@ func TestCheckPolicy_HoldsTheFormToItsPolicy(t *testing.T) {
 		"valid":          {"", "", image + " x-ignore-a=1 signature=s file=ab", ""},
 		"largest":        {"", "", image + ",image/gif file=abcd", ""},
 		"too large":      {"", "", image + " file=abcde", "EntityTooLarge"},
+		"second range":   {`"4"]`, `4], ["content-length-range", 0, 9]`, image + " file=abcde", "EntityTooLarge"},
 		"padded":         {"", "", image + " file=a pad=aaaa", "EntityTooSmall"},
 		"second type":    {"", "", image + ",text/html file=ab", denied},
 		"missing field":  {"", "", "file=ab", denied},

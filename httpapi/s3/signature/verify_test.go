@@ -205,6 +205,7 @@ func TestVerify_Version4(t *testing.T) {
 		"URL expired":       {link, 61 * time.Second, "AccessDenied"},
 		"URL of the future": {link, -time.Hour, "AccessDenied"},
 		"URL for 8 days":    {link.replace("Expires=60", "Expires=691200"), 0, "AuthorizationQueryParametersError"},
+		"URL and hash":      {link.with(hashHeader + ": " + unsignedPayload), 0, "AccessDenied"},
 		"URL and header":    {link.with(plain.headers[2]), 0, "InvalidArgument"},
 	} {
 		if got := c.outcome(newVerifier(), testNow.Add(c.later)); got != c.want {
@@ -284,6 +285,9 @@ func TestVerifyForm_ChecksThePolicysSignature(t *testing.T) {
 		v := newVerifier()
 		if s, err := v.VerifyForm(fields, testNow.Add(24*time.Hour)); err != nil || s.AccessKey != "AK" {
 			t.Errorf("%v: %v", fields, err)
+		}
+		if _, err := v.VerifyForm(fields, testNow.Add(8*24*time.Hour)); fields["x-amz-date"] != "" && err == nil {
+			t.Error("a Version 4 form is valid for more than a week")
 		}
 		fields["policy"] = "q"
 		if _, err := v.VerifyForm(fields, testNow); s3err.Code(err) != "SignatureDoesNotMatch" {
