@@ -56,6 +56,7 @@ func TestLock_VersioningStaysEnabledUntilTheDirectoryIsEmpty(t *testing.T) {
 
 func TestLock_ADirectoryWithOnlyOldVersionsIsNotEmpty(t *testing.T) {
 	r := newRig(t)
+	r.mustDo(versioning("/", enabled)) // without a rule above, old versions keep any rule from being removed
 	r.mustDo(lockRule("/m/", model.Compliance, 60))
 	r.mustDo(r.put("/m/f", 10))
 	r.mustDo(deleteFile("/m/f", nil))
