@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// uploadParts starts an upload of /pail/a with these parts. It returns the line that completes the upload, and the ETags.
+// uploadParts starts an upload of /pail/a with these parts. It returns the line of its completion, and the ETags.
 func (s *site) uploadParts(parts []string, headers ...string) (complete string, etags []string) {
 	_, id, _ := strings.Cut(s.want("", "writer", "POST /pail/a?uploads", "", headers...), "<UploadId>")
 	target := " /pail/a?uploadId=" + id[:2*uploadIDBytes]
