@@ -186,6 +186,36 @@ func TestRevocation_EndsADownloadThatIsNotRead(t *testing.T) {
 	assert.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
+// stuckLinks serves a call until its context is canceled, and reports why it has ended.
+type stuckLinks struct {
+	Links
+	begun chan struct{}
+	ended chan error
+}
+
+func (l stuckLinks) Serve(ctx context.Context, _ *messages.LinkCall) (*messages.LinkAnswer, error) {
+	close(l.begun)
+	<-ctx.Done()
+	l.ended <- ctx.Err()
+	return nil, ctx.Err()
+}
+
+func TestRevocation_EndsACallOfALink(t *testing.T) {
+	tokens, links := new(revocable), stuckLinks{begun: make(chan struct{}), ended: make(chan error, 1)}
+	w := overTCP(t, Config{
+		Tokens: tokens, Links: links, RecheckInterval: 5 * time.Millisecond, RequestTimeout: 30 * time.Second,
+	})
+	call := framed(&messages.LinkCall{Ref: &messages.LinkRef{Name: "dr", Tenant: "acme"}})
+	head := withToken("POST", request.BasePath+"/cluster/link-calls", "all-link")
+	w.send(fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s", head, len(call), call), false)
+	<-links.begun
+	tokens.revoked.Store(true)
+	require.ErrorIs(t, <-links.ended, context.Canceled, "the call outlives its token")
+	require.Eventually(t, func() bool {
+		return w.server.env.InFlight.Load() == 0 && w.server.env.Batches.Held.Load() == 0
+	}, longEnough, time.Millisecond, "slot and memory are given back")
+}
+
 func TestRevocation_EndsBodyAndContextOfAnotherProtocol(t *testing.T) {
 	revoked := func(time.Time) error { return io.EOF }
 	w, ended := signedProtocol(t, Config{RecheckInterval: 500 * time.Millisecond}, revoked)

@@ -45,8 +45,7 @@ func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(
 func (c *Catalog) checkRoom(
 	l *linkEnd, incoming, local *messages.LinkEntry, charge quota.Usage,
 ) *messages.CommandResult {
-	if link.HasContent(local.Row, incoming) &&
-		link.SameVersion(local.Row, incoming.Stamp, incoming.Row.ModifiedUnixMs) {
+	if link.HasContent(local.Row, incoming) && c.changesInPlace(local.Row, incoming) {
 		return c.checkQuota(l.row.Scope.Tenant, charge.Minus(quota.Charged(local.Row)))
 	}
 	if link.Conflicts(incoming, local) {
@@ -151,7 +150,7 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 		c.deleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
 	} else {
 		file := link.Attributes(tenant, in)
-		file.Conditions = &messages.Conditions{SameContent: link.SameVersion(local.Row, in.Stamp, file.ModifiedUnixMs)}
+		file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
 		row := c.newRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents

@@ -1,9 +1,11 @@
 package catalog
 
 import (
+	"maps"
 	"strings"
 	"time"
 
+	"tiercel/cluster/link"
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -80,6 +82,25 @@ func (c *Catalog) keptLock(e entry, file *messages.FileAttributes, old *messages
 		return nil
 	}
 	return lock.Merge(old.Lock, file.Lock, c.now(e))
+}
+
+// changesInPlace reports whether a file from a link replaces a local one, which may be nil, without a new version. Of a
+// locked version a link may change only what a client may: tags and ACL. Other metadata can be needed to read the
+// content, such as its encoding or a wrapped key.
+func (c *Catalog) changesInPlace(local *messages.FileRow, in *messages.LinkEntry) bool {
+	if !link.SameVersion(local, in.Stamp, in.Row.ModifiedUnixMs) {
+		return false
+	}
+	return local.Lock == nil || !c.since(7) ||
+		local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row))
+}
+
+// fixedMeta returns the metadata that never changes within a version.
+func fixedMeta(row *messages.FileRow) map[string]string {
+	meta := maps.Clone(row.Meta)
+	delete(meta, model.MetaTags)
+	delete(meta, model.MetaACL)
+	return meta
 }
 
 // checkLockRule refuses a change of a versioning rule after which a directory with object lock would not keep every

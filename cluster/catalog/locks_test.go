@@ -82,3 +82,32 @@ func TestLock_ALinkCarriesLocksAndEachClusterReleasesItsOwn(t *testing.T) {
 	b.mustDo(setLock("/m/f", 0, legalHold(false)))
 	assert.Empty(t, b.fresh(1<<40).Entries)
 }
+
+func TestLock_ALinkChangesOnlyTagsAndACLOfALockedVersion(t *testing.T) {
+	for name, forge := range map[string]func(*messages.FileRow){
+		"type":     func(row *messages.FileRow) { row.ContentType = "forged/type" },
+		"metadata": func(row *messages.FileRow) { row.Meta["wrapped-key"] = "forged" },
+	} {
+		for version, want := range map[uint32]int{6: 1, 7: 2} {
+			a, b, _ := linkedAtVersions(t, version, version)
+			b.mustDo(lockRule("/m/", model.Compliance, 60))
+			a.mustDo(a.put("/m/f", 10))
+			ship(a, b)
+			a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=1"))
+			a.mustDo(setMeta("/m/f", 0, model.MetaACL, "public"))
+			ship(a, b)
+			require.Len(t, b.versions(), 1, "tags and ACL change in place")
+
+			a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=2"))
+			forged := a.fresh(1 << 40).Entries[0]
+			forge(forged.Row)
+			if version >= 7 {
+				b.limit(35) // the file, and less than a second one
+				assert.EqualValues(t, messages.LinkVerdict_LINK_NO_QUOTA, b.mustDo(offer(forged)).Verdicts[0], name)
+				b.limit(100)
+			}
+			b.mustDo(offer(forged))
+			assert.Len(t, b.versions(), want, "forged %s, cluster version %d", name, version)
+		}
+	}
+}

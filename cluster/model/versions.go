@@ -44,6 +44,9 @@ const (
 // MetaTags is the hidden metadata that holds the S3 tags of a file or a bucket.
 const MetaTags = MetaHidden + "tags"
 
+// MetaACL is the hidden metadata that holds the S3 ACL of a file or a bucket.
+const MetaACL = MetaHidden + "acl"
+
 // Limits of lifecycle rules.
 const (
 	MaxLifecycleRules  = 1000 // of one tenant

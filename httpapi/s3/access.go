@@ -72,7 +72,7 @@ func (r *request) authorize() (err error) {
 		needs = model.RoleReadOnly
 	}
 	switch {
-	case r.op.access == managesPolicy && r.Who.Role == model.RoleAdmin:
+	case r.op.access == managesPolicy && r.isAdmin():
 	case r.op.access == eachKey && r.record != nil && r.record.policy != nil:
 	default:
 		err = r.may(r.op.action, r.op.versionAction, r.object, needs)

@@ -20,7 +20,7 @@ const (
 	publicRead = "public-read"
 	allUsers   = "http://acs.amazonaws.com/groups/global/AllUsers"
 	// metaACL is publicRead for a bucket, publicMark for an object, or absent.
-	metaACL model.SystemKey = model.MetaHidden + "acl"
+	metaACL model.SystemKey = model.MetaACL
 )
 
 var errOtherACL = s3err.New(http.StatusBadRequest, "AccessControlListNotSupported", "The bucket does not allow ACLs.")

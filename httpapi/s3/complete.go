@@ -112,6 +112,11 @@ func (c *completion) verifyETag(made *messages.ListedFile) error {
 // choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
 func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 	upload := c.upload.Record
+	if isPublic(c.target, upload) { // the bucket's settings may have changed since the upload began
+		if err := c.record.allowsPublicACL(); err != nil {
+			return nil, err
+		}
+	}
 	parts, chosen, err := c.chooseParts(upload, stored)
 	if err != nil {
 		return nil, err

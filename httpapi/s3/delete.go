@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sync/errgroup"
@@ -23,6 +24,10 @@ type deletion struct {
 	ETag, Size, LastModifiedTime string
 	bypass                       bool // of a governance retention
 }
+
+// oversized reports whether key and version are far longer than valid ones. The response repeats both, and escaping can
+// make them five times as long.
+func (d deletion) oversized() bool { return len(d.Key)+len(d.VersionId) > model.MaxS3KeyBytes+128 }
 
 // deleted is the outcome of a deletion. It names the delete marker that was added or removed.
 type deleted struct {
@@ -87,7 +92,7 @@ func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, er
 	if d.VersionId == "" {
 		return r.Store.Delete(r.ctx, r.Tenant, path, cond)
 	}
-	return r.Store.ChangeVersion(r.ctx, &messages.ChangeVersion{
+	return r.changeVersion(&messages.ChangeVersion{
 		Tenant: r.Tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: d.bypass,
 	})
 }
@@ -106,7 +111,8 @@ func (r *request) deleteObjects() error {
 		Quiet  bool
 		Object []deletion
 	}
-	if r.decode("Delete", &in) != nil || len(in.Object) > maxDeletes {
+	if r.decode("Delete", &in) != nil || len(in.Object) > maxDeletes ||
+		slices.ContainsFunc(in.Object, deletion.oversized) {
 		return s3err.MalformedXML
 	}
 	gone, errs := make([]deleted, len(in.Object)), make([]error, len(in.Object))

@@ -59,3 +59,10 @@ func TestCheckShape_LimitsWhatDecodingCosts(t *testing.T) {
 		assert.Error(t, checkShape([]byte(text), 100), "%.20s", text)
 	}
 }
+
+func TestDeleteObjects_DoesNotRepeatOversizedNames(t *testing.T) {
+	s, long := newSite(t), strings.Repeat(`"`, 2000)
+	for _, object := range []string{"<Key>" + long + "</Key>", "<Key>a</Key><VersionId>" + long + "</VersionId>"} {
+		s.want("MalformedXML", "writer", "POST /pail?delete", "<Delete><Object>"+object+"</Object></Delete>")
+	}
+}

@@ -21,7 +21,6 @@ const (
 
 	getRetention, putRetention = "GetObjectRetention", "PutObjectRetention"
 	getLegalHold, putLegalHold = "GetObjectLegalHold", "PutObjectLegalHold"
-	bypassGovernance           = "BypassGovernanceRetention"
 
 	// The record of an upload keeps the lock of its object in these attributes.
 	metaLockMode  model.SystemKey = model.MetaHidden + "lock"
@@ -83,22 +82,20 @@ func lockError(err error) error {
 	return err
 }
 
-// authorizeLock checks the actions of the lock that a write asks for.
+// authorizeLock checks the actions of the lock that a write asks for. A lock needs a key, whatever the policy allows:
+// nobody can undo a compliance retention.
 func (r *request) authorizeLock() (err error) {
-	if r.field(fieldLockMode) != "" || r.field(fieldLockUntil) != "" {
+	retains, holds := r.field(fieldLockMode) != "" || r.field(fieldLockUntil) != "", r.field(fieldLegalHold) != ""
+	if r.Who == nil && (retains || holds) {
+		return s3err.AccessDenied
+	}
+	if retains {
 		err = r.may(putRetention, "", r.object, model.RoleReadWrite)
 	}
-	if err == nil && r.field(fieldLegalHold) != "" {
+	if err == nil && holds {
 		err = r.may(putLegalHold, "", r.object, model.RoleReadWrite)
 	}
 	return err
-}
-
-// bypasses reports whether the request asks to bypass the governance retention of an object, and may. Without the
-// permission the header has no effect: tools send it with every delete.
-func (r *request) bypasses(o *object) bool {
-	return strings.EqualFold(r.field("x-amz-bypass-governance-retention"), "true") &&
-		r.may(bypassGovernance, "", o, model.RoleAdmin) == nil
 }
 
 // retainUntil sets the date of a retention, which must be in the future.
@@ -236,7 +233,7 @@ func (r *request) changeLock(change *messages.ChangeVersion) error {
 	}
 	change.Tenant, change.Path, change.VersionId = r.Tenant, r.path, row.VersionID()
 	change.Action = messages.ChangeVersion_SET_LOCK
-	if _, err = r.Store.ChangeVersion(r.ctx, change); err == nil {
+	if _, err = r.changeVersion(change); err == nil {
 		r.setHeader(headerVersion, versionHeader(row))
 	}
 	return r.versionError(r.object, err)

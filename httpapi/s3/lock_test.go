@@ -15,7 +15,7 @@ const (
 	withHold           = fieldLegalHold + ": ON"
 )
 
-func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
+func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 	const header = "x-amz-bypass-governance-retention: true"
 	for line, body := range map[string]string{
 		"DELETE /pail/shut/a?versionId=1": "", "PUT /pail/shut/a?retention": "<Retention/>",
@@ -24,7 +24,13 @@ func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
 		s := newSite(t)
 		bypasses := func(key string, headers ...string) bool {
 			s.want("", key, line, body, headers...)
-			return s.store.change.BypassGovernance
+			bypassed := s.store.change.BypassGovernance
+			if assert.Equal(t, bypassed, len(s.audited) == 1, "%s: audited", line) && bypassed {
+				a := <-s.audited
+				assert.Equal(t, []string{key, "default", "done"}, []string{a.Name, a.Tenant, a.Outcome})
+				assert.Regexp(t, `^/pail/shut/a\?version=\d+&bypass_governance=true$`, a.Subject)
+			}
+			return bypassed
 		}
 		assert.False(t, bypasses("admin"), line)
 		assert.True(t, bypasses("admin", header), line)
@@ -34,7 +40,24 @@ func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
 		assert.False(t, bypasses("admin", header), line)
 		s.setPolicy(says(allow, "writer", bypassGovernance, "/shut/*"))
 		assert.True(t, bypasses("writer", header), line)
+
+		s.want(forbidden, "writer", "PUT /pail?policy", policyText(says(allow, "writer", bypassGovernance, "/*")))
+		all := policyText(says(allow, "*", "*", "/*"))
+		s.want("", "admin", "PUT /pail?policy", all)
+		s.want("", "writer", "PUT /pail?policy", all)
+		assert.False(t, bypasses("writer", header), "%s: a writer has allowed itself to bypass", line)
 	}
+}
+
+func TestLock_NoPolicyOpensItToRequestsWithoutAKey(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(allow, "*", "*", "/*"))
+	s.want(forbidden, "", "PUT /pail/b", "", withMode, withDate)
+	s.want(forbidden, "", "PUT /pail/b", "", withHold)
+	s.want(forbidden, "", "PUT /pail/shut/a?retention", "<Retention/>")
+	s.want(forbidden, "", "PUT /pail/shut/a?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+	s.want("", "", "DELETE /pail/shut/a?versionId=1", "", "x-amz-bypass-governance-retention: true")
+	assert.False(t, s.store.change.BypassGovernance)
 }
 
 func TestLock_AWriteNeedsTheActionsOfItsLock(t *testing.T) {

@@ -138,9 +138,9 @@ func objectOperations() []operation {
 		{"DeleteObjectTagging", "DELETE object?tagging", "DeleteObjectTagging", "DeleteObjectVersionTagging", standard,
 			bodyNone, r.deleteObjectTags},
 		{"GetObjectRetention", "GET object?retention", getRetention, getRetention, standard, bodyNone, r.getRetention},
-		{"PutObjectRetention", "PUT object?retention", putRetention, putRetention, standard, document, r.putRetention},
+		{"PutObjectRetention", "PUT object?retention", putRetention, putRetention, signed, document, r.putRetention},
 		{"GetObjectLegalHold", "GET object?legal-hold", getLegalHold, getLegalHold, standard, bodyNone, r.getLegalHold},
-		{"PutObjectLegalHold", "PUT object?legal-hold", putLegalHold, putLegalHold, standard, document, r.putLegalHold},
+		{"PutObjectLegalHold", "PUT object?legal-hold", putLegalHold, putLegalHold, signed, document, r.putLegalHold},
 
 		{"CreateMultipartUpload", "POST object?uploads", putObject, "", startsUpload, bodyNone, r.createUpload},
 		{"UploadPart", "PUT object?uploadId", putObject, "", standard, bodyContent, r.uploadPart},

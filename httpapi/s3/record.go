@@ -45,6 +45,16 @@ type record struct {
 
 func (b *record) setting(key model.SystemKey) string { return key.In(b.row.GetMeta()) }
 
+// has reports whether the settings have these values.
+func (b *record) has(values map[model.SystemKey]string) bool {
+	for key, value := range values {
+		if b.setting(key) != value {
+			return false
+		}
+	}
+	return true
+}
+
 // parse fills the fields that are derived from the row.
 func (b *record) parse(bucket string) (err error) {
 	if text := b.setting(metaPolicy); text != "" {
@@ -184,16 +194,23 @@ func removes(key model.SystemKey) func(*request) error {
 // setSetting changes one setting and keeps the others. An empty value removes it. allowed, if not nil, may reject the
 // change because of the other settings; they cannot change in between.
 func (r *request) setSetting(key model.SystemKey, value string, allowed func(*record) error) error {
+	return r.setSettings(map[model.SystemKey]string{key: value}, allowed)
+}
+
+// setSettings is setSetting for several settings, which change together.
+func (r *request) setSettings(values map[model.SystemKey]string, allowed func(*record) error) error {
 	defer r.records.drop(bucketID{r.Tenant, r.bucket})
 	for range recordTries {
 		old, err := r.readRecord(r.bucket)
 		if err == nil && allowed != nil {
 			err = allowed(old)
 		}
-		if err == nil && old.setting(key) != value {
+		if err == nil && !old.has(values) {
 			meta := model.DecodeMeta(old.row.GetMeta())
 			meta.Set(metaCreated, strconv.FormatInt(createdAt(old.row).Unix(), 10))
-			meta.Set(key, value)
+			for key, value := range values {
+				meta.Set(key, value)
+			}
 			err = r.writeRecord(old.row, meta)
 		}
 		if model.CodeOf(err) != model.CodePreconditionFailed && !isNotFound(err) {

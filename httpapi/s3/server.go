@@ -11,6 +11,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
@@ -56,6 +57,8 @@ type Config struct {
 	Log    *slog.Logger
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(name, method, path, from, code string)
+	// Audit, if not nil, is called concurrently for each version whose governance retention a request bypasses.
+	Audit func(backend.Action)
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.

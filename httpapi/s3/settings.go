@@ -35,7 +35,13 @@ func (r *request) putPolicy() error {
 	if err != nil {
 		return err
 	}
-	return r.noContent(r.setSetting(metaPolicy, string(r.document), func(b *record) error {
+	values := map[model.SystemKey]string{metaPolicy: string(r.document), metaAdminPolicy: ""}
+	if r.isAdmin() {
+		values[metaAdminPolicy] = "yes"
+	} else if p.AllowsByName("s3:" + bypassGovernance) {
+		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)
+	}
+	return r.noContent(r.setSettings(values, func(b *record) error {
 		if b.block.BlockPublicPolicy && p.Public() {
 			return s3err.Denied("the public access block of this bucket has BlockPublicPolicy")
 		}

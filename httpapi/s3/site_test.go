@@ -25,6 +25,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/backend"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/messages"
@@ -51,6 +52,7 @@ type site struct {
 	keys    namedKeys
 	front   *front // of the last request
 	refused []string
+	audited chan backend.Action
 }
 
 func newSite(t *testing.T) *site {
@@ -64,7 +66,7 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store}
+	s := &site{t: t, store: store, audited: make(chan backend.Action, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
@@ -73,6 +75,7 @@ func siteOf(t *testing.T, store *rowStore) *site {
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
 		Keys:    s.keys,
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
+		Audit:   func(a backend.Action) { s.audited <- a },
 	})
 	return s
 }

@@ -52,6 +52,13 @@ func (p *Policy) Public() bool {
 	})
 }
 
+// AllowsByName reports whether a statement allows an action by its name, and not only by a pattern.
+func (p *Policy) AllowsByName(action string) bool {
+	return slices.ContainsFunc(p.statements, func(s statement) bool {
+		return s.effect == Allow && slices.ContainsFunc(s.actions, func(a pattern) bool { return a.text == action })
+	})
+}
+
 func (p *Policy) decide(a *Attempt, allowPublic bool) (result Effect) {
 	d := decision{Attempt: a, budget: maxPasses * exactBytes}
 	for i := range p.statements {

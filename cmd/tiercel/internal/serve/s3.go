@@ -59,6 +59,7 @@ func (s *serving) serveS3() error {
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
+		Audit: s.secrets.audit.Write,
 	}))
 }
 
