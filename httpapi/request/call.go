@@ -155,6 +155,7 @@ func (c *Call) endProtocol() {
 	}
 	c.reserved.Close()
 	c.reserved = Share{}
+	c.chargeResponse()
 	c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 }
 

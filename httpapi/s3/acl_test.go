@@ -97,3 +97,10 @@ func TestOwnership_BucketOwnerEnforcedDisablesACLs(t *testing.T) {
 	s.want(forbidden, "", "GET /pail/a", "")
 	s.want(errOtherACL.Code, "writer", "PUT /pail/b", "", public)
 }
+
+func TestPublicAccessBlock_StopsAPublicUploadThatBeganEarlier(t *testing.T) {
+	s := newSite(t)
+	_, id, _ := strings.Cut(s.want("", "writer", "POST /pail/a?uploads", "", public), "<UploadId>")
+	s.want("", "writer", "PUT /pail?publicAccessBlock", blockOf("BlockPublicAcls"))
+	s.want(forbidden, "writer", "POST /pail/a?uploadId="+id[:2*uploadIDBytes], onePart)
+}

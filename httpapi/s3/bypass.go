@@ -1,12 +1,9 @@
 package s3
 
 import (
-	"fmt"
 	"strings"
-	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/messages"
 )
 
@@ -18,6 +15,15 @@ const (
 	// allow a bypass. Otherwise a read-write key, which may change the policy, could allow it to itself.
 	metaAdminPolicy model.SystemKey = model.MetaHidden + "adminpolicy"
 )
+
+// Bypass is a change of one version that overrides its governance retention, if it has one.
+type Bypass struct {
+	Who                                  *model.Principal
+	Tenant, Path                         string
+	Version                              uint64
+	Operation, Method, RequestID, Remote string
+	Err                                  error // nil if the change was applied
+}
 
 func (r *request) isAdmin() bool { return r.Who != nil && r.Who.Role == model.RoleAdmin }
 
@@ -36,15 +42,9 @@ func (r *request) changeVersion(change *messages.ChangeVersion) (*messages.Comma
 	result, err := r.Store.ChangeVersion(r.ctx, change)
 	// Missing versions are left out: one request can name a thousand of them, and would flood the log.
 	if change.BypassGovernance && r.Audit != nil && !isNotFound(err) {
-		outcome := backend.Done
-		if err != nil {
-			outcome = string(model.CodeOf(err))
-		}
-		r.Audit(backend.Action{
-			At: time.Now().UTC(), RequestID: r.front.ID(), Name: r.Who.Name, Role: r.Who.Role, Tenant: r.Tenant,
-			Remote: r.http.RemoteAddr().String(), Method: r.method, Route: "s3", Outcome: outcome,
-			Subject: fmt.Sprintf("%s?version=%d&bypass_governance=true", change.Path, change.VersionId),
-			Detail:  r.op.name,
+		r.Audit(Bypass{
+			Who: r.Who, Tenant: r.Tenant, Path: change.Path, Version: change.VersionId, Operation: r.op.name,
+			Method: r.method, RequestID: r.front.ID(), Remote: r.http.RemoteAddr().String(), Err: err,
 		})
 	}
 	return result, err

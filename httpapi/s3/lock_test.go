@@ -27,8 +27,8 @@ func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 			bypassed := s.store.change.BypassGovernance
 			if assert.Equal(t, bypassed, len(s.audited) == 1, "%s: audited", line) && bypassed {
 				a := <-s.audited
-				assert.Equal(t, []string{key, "default", "done"}, []string{a.Name, a.Tenant, a.Outcome})
-				assert.Regexp(t, `^/pail/shut/a\?version=\d+&bypass_governance=true$`, a.Subject)
+				assert.Equal(t, []string{key, "default", "/pail/shut/a"}, []string{a.Who.Name, a.Tenant, a.Path})
+				assert.Equal(t, s.store.change.VersionId, a.Version)
 			}
 			return bypassed
 		}

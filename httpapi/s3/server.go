@@ -11,7 +11,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/httpapi/s3/signature"
@@ -58,7 +57,7 @@ type Config struct {
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(name, method, path, from, code string)
 	// Audit, if not nil, is called concurrently for each version whose governance retention a request bypasses.
-	Audit func(backend.Action)
+	Audit func(Bypass)
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.

@@ -25,7 +25,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/backend"
 	"tiercel/httpapi/pipeline"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/messages"
@@ -52,7 +51,7 @@ type site struct {
 	keys    namedKeys
 	front   *front // of the last request
 	refused []string
-	audited chan backend.Action
+	audited chan Bypass
 }
 
 func newSite(t *testing.T) *site {
@@ -66,7 +65,7 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store, audited: make(chan backend.Action, 100)}
+	s := &site{t: t, store: store, audited: make(chan Bypass, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
@@ -75,7 +74,7 @@ func siteOf(t *testing.T, store *rowStore) *site {
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
 		Keys:    s.keys,
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
-		Audit:   func(a backend.Action) { s.audited <- a },
+		Audit:   func(a Bypass) { s.audited <- a },
 	})
 	return s
 }

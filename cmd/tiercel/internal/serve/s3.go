@@ -1,7 +1,9 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"syscall"
@@ -59,7 +61,7 @@ func (s *serving) serveS3() error {
 	}
 	return s.http.ServeProtocol(s.s3, "s3", s3.New(s3.Config{
 		Store: s.client, Keys: keys, Domain: s.cfg.S3Domain, Log: s.log, Refused: s.refusedS3,
-		Audit: s.secrets.audit.Write,
+		Audit: s.auditBypass,
 	}))
 }
 
@@ -73,5 +75,15 @@ func (s *serving) refusedS3(name, method, path, from, code string) {
 	s.secrets.audit.Refuse(httpapi.Action{
 		At: time.Now().UTC(), Name: name, Remote: from, Method: method, Route: "s3", Subject: path,
 		Outcome: code, Status: 403,
+	})
+}
+
+// auditBypass audits a bypass of a governance retention, with the subject that it would have in the HTTP API.
+func (s *serving) auditBypass(b s3.Bypass) {
+	s.secrets.audit.Write(httpapi.Action{
+		At: time.Now().UTC(), RequestID: b.RequestID, Name: b.Who.Name, Role: b.Who.Role, Tenant: b.Tenant,
+		Remote: b.Remote, Method: b.Method, Route: "s3", Detail: b.Operation,
+		Subject: fmt.Sprintf("%s?version=%d&bypass_governance=true", b.Path, b.Version),
+		Outcome: cmp.Or(string(model.CodeOf(b.Err)), httpapi.Done),
 	})
 }

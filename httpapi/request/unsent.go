@@ -1,0 +1,38 @@
+package request
+
+import (
+	"tiercel/httpapi/admission"
+	"tiercel/internal/credit"
+)
+
+// freeResponseBytes is the largest buffered response that does not count against its caller's memory.
+const freeResponseBytes = 64 << 10
+
+// unsentResponse holds the memory of a buffered response. It is a value of the request, which fasthttp closes after it
+// has sent the response.
+type unsentResponse struct{ memory Share }
+
+// Close implements io.Closer.
+func (u *unsentResponse) Close() error {
+	u.memory.Close()
+	return nil
+}
+
+// chargeResponse counts a large buffered response of another protocol against its caller's memory until it is sent. If
+// there is no room, it replaces the response by overloaded. Otherwise clients that never read could fill the memory.
+func (c *Call) chargeResponse() {
+	response := &c.HTTP.Response
+	if response.IsBodyStream() || len(response.Body()) <= freeResponseBytes {
+		return
+	}
+	held := &unsentResponse{c.Share(credit.Shared)}
+	if claim, admitted := c.session.Claim(); !admitted || claim.Class == admission.Anonymous {
+		held.memory.Of = c.Env.anonymous
+	}
+	if err := held.memory.Take(int64(cap(response.Body()))); err != nil {
+		response.ResetBody()
+		c.Route.protocol.Reject(response, string(c.RequestID), err)
+		return
+	}
+	c.HTTP.SetUserValue(unsentResponse{}, held)
+}
