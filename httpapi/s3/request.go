@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -49,13 +50,29 @@ type request struct {
 
 	content  *content // of a body that is streamed
 	document []byte   // a body that is not
+
+	space struct { // for the fields above, so that an ordinary request needs no allocation for them
+		object     object
+		query, amz [8]signature.Param
+		headers    [16]signature.Param
+	}
 }
+
+// requests holds unused requests. Allocating one costs a tenth of a small GET.
+var requests = sync.Pool{New: func() any { return new(request) }}
 
 func (s *Server) newRequest(ctx *fasthttp.RequestCtx, front pipeline.Request) *request {
 	ctx.Response.Header.DisableNormalizing() // clients show the names of metadata as they arrive
-	return &request{
-		Server: s, http: ctx, front: front, ctx: front.Context(), method: string(ctx.Method()), object: &object{},
-	}
+	r := requests.Get().(*request)
+	r.Server, r.http, r.front, r.ctx, r.method = s, ctx, front, front.Context(), string(ctx.Method())
+	r.object, r.query, r.amz = &r.space.object, r.space.query[:0], r.space.amz[:0]
+	return r
+}
+
+// release clears r for reuse. Nothing that outlives the handler may refer to r.
+func (r *request) release() {
+	*r = request{}
+	requests.Put(r)
 }
 
 var errInvalidURI = s3err.New(http.StatusBadRequest, "InvalidURI", "The specified URI couldn't be parsed.")
@@ -109,7 +126,7 @@ func (r *request) parseTarget() (err error) {
 	}
 	r.wire = signature.Request{
 		Method: r.method, Host: host, RawPath: rawPath, Path: path, HostBucket: hostBucket(host, r.Domain),
-		Query: r.query, Header: head,
+		Query: r.query, Header: head, Headers: signature.AppendHeaders(r.space.headers[:0], head),
 	}
 	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
 		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
@@ -133,8 +150,8 @@ func hostBucket(host, domain string) string {
 	return ""
 }
 
-func isAmz[T string | []byte](name T) bool {
-	return len(name) > len("x-amz-") && strings.EqualFold(string(name[:len("x-amz-")]), "x-amz-")
+func isAmz(name string) bool {
+	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
 }
 
 // collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature
@@ -144,18 +161,17 @@ func (r *request) collectFields() error {
 		return nil
 	}
 	count := 0
-	for name, value := range r.http.Request.Header.All() {
-		if !isAmz(name) {
+	for _, h := range r.wire.Headers {
+		if !isAmz(h.Name) {
 			continue
 		}
 		if count++; count > maxParams {
 			return s3err.InvalidRequest("the request has more than %d x-amz-* headers", maxParams)
 		}
-		lower := strings.ToLower(string(name))
-		if i := indexOf(r.amz, lower); i >= 0 {
-			r.amz[i].Value += "," + string(value)
+		if i := indexOf(r.amz, h.Name); i >= 0 {
+			r.amz[i].Value += "," + h.Value
 		} else {
-			r.amz = append(r.amz, signature.Param{Name: lower, Value: string(value)})
+			r.amz = append(r.amz, h)
 		}
 	}
 	for _, p := range r.query {
@@ -188,8 +204,7 @@ func (r *request) lookupField(name string) (value string, found bool) {
 		value, found = r.form.Fields[name]
 		return value, found
 	}
-	sent := r.http.Request.Header.Peek(name)
-	return string(sent), sent != nil
+	return lookup(r.wire.Headers, name)
 }
 
 func (r *request) field(name string) string {
