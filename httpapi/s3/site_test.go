@@ -51,6 +51,7 @@ type site struct {
 	keys    namedKeys
 	front   *front // of the last request
 	refused []string
+	audited chan Bypass
 }
 
 func newSite(t *testing.T) *site {
@@ -64,7 +65,7 @@ func newSite(t *testing.T) *site {
 }
 
 func siteOf(t *testing.T, store *rowStore) *site {
-	s := &site{t: t, store: store}
+	s := &site{t: t, store: store, audited: make(chan Bypass, 100)}
 	s.keys = namedKeys{
 		"admin": {Role: model.RoleAdmin}, "writer": {Role: model.RoleReadWrite}, "reader": {Role: model.RoleReadOnly},
 		"acme": {Role: model.RoleReadWrite, Tenant: "acme"},
@@ -73,6 +74,7 @@ func siteOf(t *testing.T, store *rowStore) *site {
 		Store: store, Log: slog.New(slog.DiscardHandler), Domain: "s3.example",
 		Keys:    s.keys,
 		Refused: func(name, _, path, _, _ string) { s.refused = append(s.refused, name+" "+path) },
+		Audit:   func(a Bypass) { s.audited <- a },
 	})
 	return s
 }
