@@ -146,6 +146,15 @@ func TestAdmission_AStreamedResponseKeepsItsSlot(t *testing.T) {
 	assert.Eventually(t, func() bool { return w.get("/none").status == 404 }, longEnough, time.Millisecond)
 }
 
+func TestAdmission_AnUnfinishedBodyDoesNotKeepTheSlotOfADownload(t *testing.T) {
+	w := overTCP(t, Config{MaxRequests: 1})
+	w.stored("/f", pattern(100_000))
+	_, br := w.send("GET "+request.FilesPrefix+"f HTTP/1.1\r\nHost: h\r\nContent-Length: 20000\r\n\r\n"+
+		strings.Repeat("a", 10_000), false)
+	assert.Len(t, readReply(t, br, "GET").body, 100_000)
+	assert.Eventually(t, func() bool { return w.get("/none").status == 404 }, longEnough, time.Millisecond)
+}
+
 func TestAdmission_IdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 	for _, cfg := range []Config{{MaxConnections: 2}, {MaxConnectionsPerIP: 2}} {
 		w := overTCP(t, cfg)

@@ -97,6 +97,16 @@ func TestGate_StalledRequestsKeepNobodyOut(t *testing.T) {
 	}
 }
 
+func TestGate_PreemptsTheLargestShare(t *testing.T) {
+	g := NewGate(64, func() {})
+	url := func(i int) Claim { return Claim{Tenant, "acme", "k presigned", strconv.Itoa(min(i, 3))} }
+	stalled := stall(g, 64, url)
+	assert.Equal(t, 16, fill(g, Claim{Owner: "acme", Credential: "k"}))
+	for _, c := range stalled[:3] {
+		assert.False(t, c.closed, "a URL with one slot, although it has waited longest")
+	}
+}
+
 func TestGate_ARequestThatIsBeingServedKeepsItsSlot(t *testing.T) {
 	g := NewGate(8, func() { t.Error("preempted") })
 	for i, c := range stall(g, 8, always(Claim{Owner: "acme", Credential: "a"})) {

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"sync"
-	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
@@ -102,32 +101,39 @@ func (g *Gate) enter(s *Session, c Claim) error {
 // enough to keep others out is in nearly every sample.
 const victimSample = 64
 
-// victimFor returns the request that has waited longest for its client among those that c outranks, or nil. A request
-// that the server is working on is never chosen.
+// victimFor returns a request of the largest share, the one that has waited longest for its client. It returns nil if c
+// does not outrank that share, or if the server is working on all of its requests.
 func (g *Gate) victimFor(c Claim) (victim *Session) {
-	var longest time.Time
+	var largest Claim
+	var longest int64
 	seen := 0
 	for s, other := range g.holders[c.Class] {
-		if since, waits := s.waitingSince(); waits && (victim == nil || since.Before(longest)) && g.outranks(c, other) {
-			victim, longest = s, since
+		since := s.waitingSince()
+		if mine, theirs := g.sizes(c, other); theirs > 2*mine { // the factor keeps two shares from taking turns
+			if best, this := g.sizes(largest, other); victim == nil || this > best || this == best && since < longest {
+				victim, largest, longest = s, other, since
+			}
 		}
 		if seen++; seen == victimSample {
 			break
 		}
 	}
+	if longest == notWaiting {
+		return nil
+	}
 	return victim
 }
 
-// outranks reports whether other holds more than twice as many slots as c, in the widest share in which they differ.
-// The factor keeps two busy shares from disconnecting each other's requests in turn.
-func (g *Gate) outranks(c, other Claim) bool {
-	theirs := other.shares()
-	for i, mine := range c.shares() {
-		if mine != theirs[i] {
-			return g.held[theirs[i]] > 2*g.held[mine]
+// sizes returns the slots that a and b hold in the widest shares in which they differ. It returns zeros if they are
+// equal.
+func (g *Gate) sizes(a, b Claim) (int, int) {
+	others := b.shares()
+	for i, share := range a.shares() {
+		if share != others[i] {
+			return g.held[share], g.held[others[i]]
 		}
 	}
-	return false
+	return 0, 0
 }
 
 // leave returns the slot of s, unless it has been taken away.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,9 +55,11 @@ func (s *Session) BeginWait(d Direction, now time.Time) { s.waiting[d].Store(now
 // EndWait records that the request no longer waits for its client.
 func (s *Session) EndWait(d Direction) { s.waiting[d].Store(0) }
 
-func (s *Session) waitingSince() (since time.Time, waits bool) {
-	nanos := cmp.Or(s.waiting[Writing].Load(), s.waiting[Reading].Load())
-	return time.Unix(0, nanos), nanos != 0
+const notWaiting = math.MaxInt64
+
+// waitingSince returns Unix nanoseconds, or notWaiting.
+func (s *Session) waitingSince() int64 {
+	return cmp.Or(s.waiting[Writing].Load(), s.waiting[Reading].Load(), notWaiting)
 }
 
 // disconnect must not take s.mu: the caller holds that of another session.

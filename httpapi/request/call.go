@@ -166,8 +166,11 @@ func (c *Call) leaveBody() {
 	if c.conn == nil || announced <= 0 && announced != -1 || c.body != nil && c.body.whole {
 		return
 	}
-	// fasthttp can reuse the connection if only a little of a declared length is left.
-	if announced == -1 || c.body != nil && (c.Streaming || c.body.err != nil) {
+	// fasthttp can reuse the connection if only a little of a declared length is left. It waits for that rest before it
+	// ends the request, so a response that holds a slot or memory must close the connection.
+	response := &c.HTTP.Response
+	holds := response.IsBodyStream() || len(response.Body()) > freeResponseBytes
+	if announced == -1 || holds || c.body != nil && c.body.err != nil {
 		c.HTTP.SetConnectionClose()
 	}
 	if c.body != nil && c.Streaming {
