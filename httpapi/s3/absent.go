@@ -7,7 +7,8 @@ import (
 )
 
 // absentFeature is a feature of buckets that does not exist here. GET answers as S3 does for a bucket that has not
-// configured it, because tools such as Terraform read every feature. DELETE succeeds, and PUT is rejected.
+// configured it, because tools such as Terraform read every feature. DELETE succeeds. PUT is rejected, unless it
+// turns the feature off with an empty document.
 type absentFeature struct {
 	subresource string
 	action      string // after Get or Put
@@ -43,7 +44,7 @@ func absentOperations() (rows []operation) {
 		route, put := " bucket?"+f.subresource, "Put"+f.action
 		rows = append(rows,
 			operation{"Get" + f.action, "GET" + route, "Get" + f.action, "", standard, bodyNone, f.get},
-			operation{put, "PUT" + route, put, "", standard, bodyNone, f.put})
+			operation{put, "PUT" + route, put, "", standard, document, f.put})
 		if f.code != "" { // S3 has no DELETE for the others
 			rows = append(rows, operation{"Delete" + f.action, "DELETE" + route, put, "", standard, bodyNone,
 				func(r *request) error { return r.noContent(nil) }})
@@ -62,6 +63,12 @@ func (f absentFeature) get(r *request) error {
 	}{f.content})
 }
 
-func (f absentFeature) put(*request) error {
+func (f absentFeature) put(r *request) error {
+	var sent struct {
+		Elements []struct{} `xml:",any"`
+	}
+	if f.root != "" && f.content == "" && r.decode(f.root, &sent) == nil && len(sent.Elements) == 0 {
+		return nil // it is the document that GET returns
+	}
 	return s3err.Unsupported("buckets have no %s configuration here; nothing was changed", f.subresource)
 }

@@ -102,7 +102,7 @@ func (c *copying) copy() (*messages.FileRow, error) {
 	}
 	if c.source.path == a.path && uint32(a.tier) == row.TierAsked && sameSum {
 		switch same := !c.replacesMeta && !c.replacesTags && c.wanted.meta.System[metaRedirect] == ""; {
-		case same && c.source.version == "":
+		case same && c.source.version == "" && c.field(fieldStorageClass) == "":
 			return nil, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to " +
 				"itself without changing the object's metadata, storage class, website redirect location or " +
 				"encryption attributes.")

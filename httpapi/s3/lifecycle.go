@@ -2,12 +2,41 @@ package s3
 
 import (
 	"net/http"
+	"slices"
 
+	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
 
-// Terraform waits until a response repeats this header. Only its default is accepted, and sizes are not considered.
+// This header exempts objects below 128 KiB from transitions. A transition here moves objects of every size, so the
+// header is accepted and reported only for a configuration without one. Terraform always sends it, and waits until a
+// response repeats it.
 const fieldMinimumSize, defaultMinimumSize = "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K"
+
+// hasTransition reports whether an enabled rule has a Transition.
+func hasTransition(config []bucketRule) bool {
+	return slices.ContainsFunc(config, func(r bucketRule) bool { return r.Status == "Enabled" && r.Transition != nil })
+}
+
+// reportMinimumSize sets the header if it is true of a configuration.
+func (r *request) reportMinimumSize(config []bucketRule) {
+	if !hasTransition(config) {
+		r.setHeader(fieldMinimumSize, defaultMinimumSize)
+	}
+}
+
+// checkMinimumSize rejects a header that would not be enforced.
+func (r *request) checkMinimumSize(config []bucketRule) error {
+	switch size := r.field(fieldMinimumSize); {
+	case size == "":
+	case hasTransition(config):
+		return s3err.Unsupported("a Transition moves objects of every size here, so %s cannot be enforced; send the "+
+			"rules without that header, or without the Transition; nothing was changed", fieldMinimumSize)
+	case size != defaultMinimumSize:
+		return unsupportedRule(fieldMinimumSize + ": " + size)
+	}
+	return nil
+}
 
 func (r *request) getLifecycle() error {
 	dir := "/" + r.bucket + "/"
@@ -19,7 +48,7 @@ func (r *request) getLifecycle() error {
 	if len(config.Rules) == 0 {
 		return r.errNotConfigured("NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	}
-	r.setHeader(fieldMinimumSize, defaultMinimumSize)
+	r.reportMinimumSize(config.Rules)
 	return r.reply("LifecycleConfiguration", config)
 }
 
@@ -30,13 +59,13 @@ func (r *request) changeLifecycle() (err error) {
 	}
 	var config []bucketRule
 	if r.method == http.MethodPut {
-		if size := r.field(fieldMinimumSize); size != "" && size != defaultMinimumSize {
-			return unsupportedRule(fieldMinimumSize + ": " + size)
-		}
-		r.setHeader(fieldMinimumSize, defaultMinimumSize)
 		if config, err = parseLifecycle(r.document); err != nil {
 			return err
 		}
+		if err := r.checkMinimumSize(config); err != nil {
+			return err
+		}
+		r.reportMinimumSize(config)
 	}
 	err = r.replaceLifecycle(func(dir string, old lifecycleRules) (lifecycleRules, error) {
 		return toRules(dir, config, old)

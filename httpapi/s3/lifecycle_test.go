@@ -115,6 +115,23 @@ func TestLifecycle_AnythingElseIsRejectedByName(t *testing.T) {
 	s.wantRules()
 }
 
+func TestLifecycle_AMinimumSizeIsAcceptedAndReportedOnlyWithoutATransition(t *testing.T) {
+	s := newSite(t)
+	const minimum = fieldMinimumSize + ": " + defaultMinimumSize
+	reported := func(line, body string, headers ...string) string {
+		return string(s.answers("", s.request("writer", line, body, headers...)).Header.Peek(fieldMinimumSize))
+	}
+	moves, stays := configOf(enabled+toTier3), configOf(enabled+oneDay, "<Status>Disabled</Status>"+toTier3)
+	assert.Contains(t, s.want("NotImplemented", "writer", putLifecycle, moves, minimum), fieldMinimumSize)
+	s.want("NotImplemented", "writer", putLifecycle, stays, fieldMinimumSize+": varies_by_storage_class")
+	s.wantRules()
+
+	assert.Equal(t, defaultMinimumSize, reported(putLifecycle, stays, minimum))
+	assert.Equal(t, defaultMinimumSize, reported(getLifecycle, ""))
+	assert.Empty(t, reported(putLifecycle, moves))
+	assert.Empty(t, reported(getLifecycle, ""))
+}
+
 func TestLifecycle_NeedsASignatureAndARoleOrAPolicy(t *testing.T) {
 	s := newSite(t)
 	config := configOf(enabled + oneDay)

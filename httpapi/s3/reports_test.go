@@ -48,6 +48,24 @@ func TestACopyChecksConditionsOnItsTarget(t *testing.T) {
 	s.want("", "writer", "PUT /pail/new", "", source, "If-None-Match: *")
 }
 
+func TestACopyOntoItselfMayRepeatItsStorageClass(t *testing.T) {
+	s := newSite(t)
+	const line, source = "PUT /pail/a", "X-Amz-Copy-Source: pail/a"
+	s.want("", "writer", line, "content", "X-Amz-Meta-Team: blue")
+	s.want("InvalidRequest", "writer", line, "", source)
+	s.want("", "writer", line, "", source, "X-Amz-Storage-Class: STANDARD")
+	require.Equal(t, "blue", s.store.rows["default/pail/a"].Meta["team"])
+}
+
+func TestOnlyAnEmptyNotificationConfigurationIsAccepted(t *testing.T) {
+	s := newSite(t)
+	const line, root = "PUT /pail?notification", "NotificationConfiguration"
+	s.want("", "writer", line, "<"+root+"/>")
+	s.want("", "writer", line, "<"+root+` xmlns="`+namespace+`">`+"\n</"+root+">")
+	s.want("NotImplemented", "writer", line, "<"+root+"><EventBridgeConfiguration/></"+root+">")
+	s.want("NotImplemented", "writer", "PUT /pail?requestPayment", "<RequestPaymentConfiguration/>")
+}
+
 func TestAnEmptyVersionOrSourceIsRefused(t *testing.T) {
 	s := newSite(t)
 	s.want("InvalidArgument", "writer", "DELETE /pail/open/a?versionId=", "")

@@ -53,14 +53,15 @@ func (s *statement) check(v Vocabulary, bucket string) error {
 		hasBucket = hasBucket || r.matches(ARNPrefix+bucket)
 		hasObjects = hasObjects || strings.ContainsAny(r.text, "/*")
 	}
-	for _, action := range s.actions {
+	for i, action := range s.actions {
 		if action.text == "*" || action.text == "s3:*" {
 			continue
 		}
-		onBucket := slices.ContainsFunc(v.BucketActions, action.matches)
-		onObjects := slices.ContainsFunc(v.ObjectActions, action.matches)
+		matches := func(name string) bool { return action.matches(strings.ToLower(name)) }
+		onBucket := slices.ContainsFunc(v.BucketActions, matches)
+		onObjects := slices.ContainsFunc(v.ObjectActions, matches)
 		if !strings.HasPrefix(action.text, "s3:") || !onBucket && !onObjects {
-			return errAction
+			return malformed("Policy has invalid action: %.100q is unknown or not supported", s.actionNames[i])
 		}
 		if !strings.ContainsAny(action.text, "*?") && !s.conditionsApplyTo(action.text) {
 			return malformed("Conditions do not apply to combination of actions and resources in statement")

@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	listActions = compileAll([]string{"s3:ListBucket", "s3:ListBucketVersions"})
-	putActions  = compileAll([]string{"s3:PutObject"})
+	listActions = compileActions("s3:ListBucket", "s3:ListBucketVersions")
+	putActions  = compileActions("s3:PutObject")
 )
 
 // keys has, for each supported key, the actions whose requests can have it; nil means all.
@@ -36,10 +36,10 @@ var keys = map[string][]pattern{
 	KeySourceIP: nil, KeySecureTransport: nil, KeyReferer: nil, KeyUserAgent: nil,
 	KeyPrefix: listActions, KeyDelimiter: listActions, KeyMaxKeys: listActions,
 	KeyCopySource: putActions, KeyMetadataDirective: putActions, KeyStorageClass: putActions,
-	KeyACL:         compileAll([]string{"s3:PutObject", "s3:Put*Acl", "s3:CreateBucket"}),
-	KeyVersionID:   compileAll([]string{"s3:*ObjectVersion*"}),
-	KeyExistingTag: compileAll([]string{"s3:GetObject*", "s3:PutObject*Acl", "s3:*Object*Tagging"}),
-	KeyRequestTag:  compileAll([]string{"s3:PutObject", "s3:PutObject*Tagging"}),
+	KeyACL:         compileActions("s3:PutObject", "s3:Put*Acl", "s3:CreateBucket"),
+	KeyVersionID:   compileActions("s3:*ObjectVersion*"),
+	KeyExistingTag: compileActions("s3:GetObject*", "s3:PutObject*Acl", "s3:*Object*Tagging"),
+	KeyRequestTag:  compileActions("s3:PutObject", "s3:PutObject*Tagging"),
 }
 
 // comparison reports whether a fact matches any value of a condition.

@@ -17,7 +17,6 @@ const maxBytes = 20 << 10
 
 var (
 	errPrincipal = malformed("Invalid principal in policy")
-	errAction    = malformed("Policy has invalid action")
 	errResource  = malformed("Policy has invalid resource")
 )
 
@@ -73,7 +72,8 @@ type statementJSON struct {
 
 func (j *statementJSON) parse(bucket string) (statement, error) {
 	s := statement{
-		effect: j.Effect, principals: j.Principal.AWS, actions: compileAll(j.Action), resources: compileAll(j.Resource),
+		effect: j.Effect, principals: j.Principal.AWS, actionNames: j.Action, actions: compileActions(j.Action...),
+		resources: compileAll(j.Resource),
 	}
 	elsewhere := func(resource string) bool {
 		name, _, _ := strings.Cut(resource, "/")
@@ -88,7 +88,7 @@ func (j *statementJSON) parse(bucket string) (statement, error) {
 	case len(s.resources) == 0 || slices.ContainsFunc(j.Resource, elsewhere):
 		return s, errResource
 	case len(s.actions) == 0:
-		return s, errAction
+		return s, malformed("Policy has invalid action")
 	}
 	for _, operator := range slices.Sorted(maps.Keys(j.Condition)) {
 		for _, key := range slices.Sorted(maps.Keys(j.Condition[operator])) {

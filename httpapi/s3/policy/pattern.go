@@ -47,6 +47,15 @@ func compileAll(texts []string) []pattern {
 	return patterns
 }
 
+// compileActions returns patterns in lower case, because the names of actions are not case-sensitive.
+func compileActions(names ...string) []pattern {
+	patterns := make([]pattern, len(names))
+	for i, name := range names {
+		patterns[i] = compile(strings.ToLower(name))
+	}
+	return patterns
+}
+
 // matches never backtracks: the leftmost match of a segment leaves the most text for the segments after it.
 func (p *pattern) matches(text string) bool {
 	text, found := cutPrefix(text, p.segments[0])

@@ -1,6 +1,9 @@
 package policy
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // ARNPrefix precedes the name of a bucket in a resource.
 const ARNPrefix = "arn:aws:s3:::"
@@ -26,6 +29,7 @@ type Policy struct {
 type statement struct {
 	effect             Effect
 	principals         []string
+	actionNames        []string // as written
 	actions, resources []pattern
 	conditions         []condition
 }
@@ -53,7 +57,7 @@ func (p *Policy) Public() bool {
 }
 
 func (p *Policy) decide(a *Attempt, allowPublic bool) (result Effect) {
-	d := decision{Attempt: a, budget: maxPasses * exactBytes}
+	d := decision{Attempt: a, action: strings.ToLower(a.Action), budget: maxPasses * exactBytes}
 	for i := range p.statements {
 		s := &p.statements[i]
 		public := slices.Contains(s.principals, everybody) && (allowPublic || s.effect == Deny)
@@ -89,7 +93,8 @@ func truthOf(b bool) truth {
 // decision is the state of one call of decide.
 type decision struct {
 	*Attempt
-	budget int // bytes that patterns may still search
+	action string // in lower case
+	budget int    // bytes that patterns may still search
 	facts  map[string]fact
 }
 
@@ -99,7 +104,7 @@ type fact struct {
 }
 
 func (d *decision) applies(s *statement) truth {
-	result := d.matchAny(s.actions, d.Action)
+	result := d.matchAny(s.actions, d.action)
 	if result != no {
 		result = min(result, d.matchAny(s.resources, d.Resource))
 	}

@@ -59,6 +59,15 @@ func TestDenyOverridesAllow(t *testing.T) {
 	assert.False(t, parse(t, document(says(Deny, "*", "*", ""), says(Allow, "ann", "*", ""))).Public())
 }
 
+func TestActionsIgnoreCaseAndResourcesDoNot(t *testing.T) {
+	for _, action := range []string{"s3:getobject", "S3:GETOBJECT", "s3:gET*", "S3:*"} {
+		p := parse(t, document(says(Deny, "*", action, "/a", `"Null":{"s3:ExistingObjectTag/a":true}`)))
+		require.NoError(t, p.Check(vocabulary), action)
+		assert.Equal(t, Deny, p.Decide(get("", "/a", nil)), action)
+		assert.Empty(t, p.Decide(get("", "/A", nil)), action)
+	}
+}
+
 func TestSingleStatementWithWildcardsOnly(t *testing.T) {
 	p := parse(t, `{"Version":"2012-10-17","Id":"a",
 		"Statement":{"Sid":"b","Effect":"Deny","Principal":"*","Action":"*","Resource":"*"}}`)
@@ -154,7 +163,8 @@ func TestUnenforceablePolicyIsRejected(t *testing.T) {
 			edit(`"*"`, `""`), edit(`"*"`, `[]`), edit(`"*"`, `["*","ann"]`), edit(`"*"`, `["ann","eve"]`),
 		},
 		"Policy has invalid resource": {deny("*", "2/*"), edit("s3:::", "iam:::"), edit("s3:::", "*")},
-		"Policy has invalid action":   {deny("", ""), deny("s3:getobject", "/*"), deny("*GetObject", "/*")},
+		"Policy has invalid action":   {deny("", ""), deny("*GetObject", "/*"), edit(`"Action":"*"`, `"Action":[]`)},
+		`action: "s3:GetThing"`:       {edit(`"Action":"*"`, `"Action":["s3:GetObject","s3:GetThing"]`)},
 		"Action does not apply": {
 			deny("s3:GetObjec?", ""), deny("s3:*Multipart*", ""), deny("s3:ListBucket", "/*"),
 		},

@@ -22,7 +22,6 @@ var (
 		"Your proposed upload is smaller than the minimum allowed size")
 	EntityTooLarge = New(http.StatusBadRequest, "EntityTooLarge",
 		"Your proposed upload exceeds the maximum allowed object size.")
-	NotImplemented = Unsupported("A header you provided implies functionality that is not implemented.")
-	InternalError  = New(http.StatusInternalServerError, "InternalError",
+	InternalError = New(http.StatusInternalServerError, "InternalError",
 		"We encountered an internal error, please try again.")
 )
