@@ -24,7 +24,7 @@ const usage = `usage: bench <command> [flags]
   growth     whether writes, reads and listings get slower as the catalog grows
   jobs       the p99 of writes beside a snapshot, a scrub and a rebalance
   s3         the same work over REST and over S3, by turns
-  fairness   one tenant alone, and beside slow uploads and idle connections
+  fairness   one tenant alone, and competing with slow uploads and idle connections
   master     what thousands of simulated workers cost the master
   link       two linked clusters: lag, throughput, cost for clients
 

@@ -167,11 +167,11 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	assert.Contains(t, status(), `"unknown":["replication.oldest_debt_seconds","license"]`)
 
 	w.gw.status = func() (*messages.ClusterStatusReply, error) {
-		return nil, model.Errorf(model.CodeNoMaster, "status", "an election is under way")
+		return nil, model.Errorf(model.CodeNoMaster, "status", "an election is in progress")
 	}
 	assert.JSONEq(
 		t, `{"state":"no_master","master":null,"workers":null,"capacity":null,"files":null,"replication":null,"storm_brake":null,"license":null,
-	 "warnings":[{"code":"no_master","severity":"critical","text":"an election is under way",
+	 "warnings":[{"code":"no_master","severity":"critical","text":"an election is in progress",
 "command":"tiercel workers"}],
 	 "unknown":["master","workers","capacity","files","replication","storm_brake","license"]}`, status())
 

@@ -14,7 +14,7 @@ import (
 // memory for what it has sent, not for what it has declared.
 var classes = [...]int{credit.WholeBytes, credit.SmallBytes, 512 << 10, model.MaxExtentBytes}
 
-// bodyCredit bounds the memory of all bodies under way, and shares it between tenants.
+// bodyCredit bounds the memory of all bodies in flight, and shares it between tenants.
 type bodyCredit struct {
 	*credit.Credit
 	pools        [len(classes)]sync.Pool

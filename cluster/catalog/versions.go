@@ -139,7 +139,7 @@ func (c *Catalog) unlink(tenant, path string, row *messages.FileRow) {
 	}
 }
 
-// dropRow removes a version for good, and frees its content and quota. For a row that may have a lock, use purge.
+// dropRow permanently removes a version, and frees its content and quota. For a row that may have a lock, use purge.
 func (c *Catalog) dropRow(tenant, path string, row *messages.FileRow) {
 	c.unlink(tenant, path, row)
 	c.releaseFile(row)

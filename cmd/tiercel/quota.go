@@ -25,7 +25,7 @@ func (a *app) quotaCommand() *command {
 A write that would exceed it is refused and leaves nothing behind. A write that declares more
 than 8 MiB is checked before its body is read, and its length is then RESERVED. A smaller
 write is checked when it has arrived, and a write of unknown length after every 8 MiB.
-Without a verb, this lists all tenants.`,
+Without a subcommand, this lists all tenants.`,
 		Example: "  tiercel quota\n  tiercel quota set research 10GiB\n  tiercel quota remove research\n" +
 			"  tiercel quota verify",
 		Args: wantArgs(0, 0, ""),

@@ -148,10 +148,10 @@ func recoverModes(worker bool, export string, yes bool, imports []string, catalo
 
 // runRecovery calls run, with the named backup if there is one. It writes the audit logs and prints the report.
 func (a *app) runRecovery(
-	verb string, run func(recovery.Options) (*recovery.Report, error), opt recovery.Options, backup, output string,
+	command string, run func(recovery.Options) (*recovery.Report, error), opt recovery.Options, backup, output string,
 ) (err error) {
 	if backup != "" {
-		if opt.Backup, err = backupFile(verb, backup); err != nil {
+		if opt.Backup, err = backupFile(command, backup); err != nil {
 			return err
 		}
 	}
@@ -160,7 +160,7 @@ func (a *app) runRecovery(
 	if report == nil {
 		return err
 	}
-	a.actedOn(report, verb, err)
+	a.actedOn(report, command, err)
 	return cmp.Or(a.reportRecovery(report, output, err == nil), err)
 }
 

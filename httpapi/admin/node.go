@@ -45,11 +45,11 @@ func InitCluster(c *request.Call) error {
 	}
 	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
 	defer cancel()
-	founding, err := c.Env.Config.Node.Init(ctx)
+	result, err := c.Env.Config.Node.Init(ctx)
 	if err != nil {
 		return err
 	}
-	return c.AnswerValue(founding)
+	return c.AnswerValue(result)
 }
 
 // Whoami answers GET /whoami.

@@ -33,8 +33,7 @@ func StartRebalance(c *request.Call) error {
 	return answerStarted(c, fasthttp.StatusAccepted, dryRun, reply)
 }
 
-// ListRebalances answers GET /cluster/rebalance: the one under way, and all that are
-// remembered, the newest first.
+// ListRebalances answers GET /cluster/rebalance: the running rebalance and the recorded ones, newest first.
 func ListRebalances(c *request.Call) error {
 	reply, _, err := jobs(c, 0, messages.JobKind_REBALANCE)
 	if err != nil {

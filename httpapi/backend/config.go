@@ -15,8 +15,7 @@ import (
 // DefaultMaxConnections is the default of Config.MaxConnections.
 const DefaultMaxConnections = 4096
 
-// Config holds the limits of the HTTP edge. A field that is zero or negative
-// has the default written beside it.
+// Config holds the limits of the HTTP edge. A field that is zero or negative gets the default in its comment.
 type Config struct {
 	// Logger gets internal errors and cut responses; nil: slog.Default().
 	Logger *slog.Logger
@@ -32,7 +31,7 @@ type Config struct {
 	Tracer trace.Tracer
 	// Tokens identifies callers; nil: there is no authentication, and every caller may do everything.
 	Tokens Tokens
-	// Hosts are the DNS names under which a node without Tokens answers, beside those that are always safe.
+	// Hosts are the DNS names that a node without Tokens accepts, in addition to the names that are always safe.
 	Hosts admission.Hosts
 	// TLS configures TLS for all connections; nil means plain TCP.
 	TLS *tls.Config

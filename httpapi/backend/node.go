@@ -36,6 +36,6 @@ type Node interface {
 	ReadsAlone() bool
 	// Started reports whether the node has caught up since its start, and if not, what it waits for.
 	Started(ctx context.Context) (ok bool, reason string)
-	// Init founds a cluster of the nodes of --join, unless there is one.
+	// Init bootstraps a cluster from the nodes in --join, unless a cluster exists.
 	Init(ctx context.Context) (api.Founding, error)
 }

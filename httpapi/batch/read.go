@@ -143,7 +143,7 @@ type tarStream struct {
 	out  bytes.Buffer // made, not sent yet
 	tar  *tar.Writer
 	buf  *[]byte
-	src  *files.Source // the file under way, or nil
+	src  *files.Source // the file being sent, or nil
 	at   int64         // in it
 	end  int64         // of its range
 	over bool

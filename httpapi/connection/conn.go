@@ -14,7 +14,7 @@ import (
 	"tiercel/httpapi/meters"
 )
 
-// Conn is the connection of one client, with time limits beside those of fasthttp, which
+// Conn is the connection of one client. It adds time limits to those of fasthttp, which
 // bounds idle time and the wait for a header. A body, or a response, may take as long as
 // needed, with pauses of up to StallTimeout:
 //

@@ -156,7 +156,7 @@ func (l *Listener) refuseConn(c net.Conn) {
 	select {
 	case l.refusing <- struct{}{}:
 	default:
-		_ = c.Close() // too many refusals are under way
+		_ = c.Close() // too many rejections are in progress
 		return
 	}
 	go func() {
@@ -202,7 +202,7 @@ func (l *Listener) conns() []*Conn {
 	return slices.Collect(maps.Keys(l.open))
 }
 
-// Close stops accepting; open connections go on. Closing again changes nothing.
+// Close stops accepting connections and leaves existing ones open. It is idempotent.
 func (l *Listener) Close() error {
 	l.closing.Do(func() {
 		close(l.done)

@@ -139,7 +139,7 @@ func sendSmall(c *request.Call, ctx context.Context, src *Source) error {
 }
 
 // fileHeaders sets the headers that describe a file. whole adds the checksum of
-// the content, which would mislead beside a part of it.
+// the content, which would be misleading in a partial response.
 func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	h := &c.HTTP.Response.Header
 	versionHeaders(c, row)

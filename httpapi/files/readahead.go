@@ -7,8 +7,8 @@ import (
 	"tiercel/httpapi/request"
 )
 
-// ReadAheadPieces is how many pieces of one response are fetched from other nodes at once. Consecutive pieces come from
-// different replicas.
+// ReadAheadPieces is how many pieces of one response are fetched concurrently from other nodes. Consecutive pieces come
+// from different replicas.
 const ReadAheadPieces = 4
 
 // fetch is a piece of content that is read while earlier ones are sent. Its buffer counts in Server.streams.

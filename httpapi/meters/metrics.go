@@ -70,7 +70,7 @@ func New(reg *prometheus.Registry) *Metrics {
 func (m *Metrics) Gauges(reg *prometheus.Registry, inFlight, connections func() float64) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tiercel_http_requests_in_flight", Help: "Requests under way, streamed responses included.",
+			Name: "tiercel_http_requests_in_flight", Help: "Requests in flight, including streamed responses.",
 		}, inFlight),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "tiercel_http_open_connections", Help: "Connections open.",

@@ -35,7 +35,7 @@ func DecodeJSON(body []byte, read FieldReader) (Object, error) {
 		return nil, err
 	}
 	if _, err := d.In.Token(); err != io.EOF {
-		return nil, BadJSON("the body goes on after its JSON object")
+		return nil, BadJSON("the body has data after its JSON object")
 	}
 	return obj, nil
 }

@@ -75,7 +75,7 @@ func (s *Env) Serve(ctx *fasthttp.RequestCtx, rt *Route) {
 }
 
 // Expect validates a request that waits for 100 Continue, so that a refusal comes before its body. It returns the
-// status, which is 100 to go on. The server sends the response that is set here with it.
+// status: 100 if the client may send the body. With any other status, the server sends the response that is set here.
 func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 	status = fasthttp.StatusInternalServerError // in case of a panic
 	c := s.begin(ctx, rt)

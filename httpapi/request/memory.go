@@ -33,7 +33,7 @@ func (m *Memory) short() bool { return time.Now().UnixNano()-m.Refused.Load() < 
 type Share struct {
 	Of    *Memory
 	Owner string      // whose share of the memory it counts against
-	Part  credit.Part // that the request may use beside the shared one
+	Part  credit.Part // that the request may use in addition to the shared part
 	held  [credit.Shared + 1]int64
 }
 

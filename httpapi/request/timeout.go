@@ -30,7 +30,7 @@ func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) (context.Context
 	return t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d)
 }
 
-// ForRequest is after, but a traced request, which has a base of its own, gets a context of its own.
+// ForRequest is like after, but returns a separate context for a traced request, whose base context is not shared.
 func (t *SharedTimeout) ForRequest(
 	s *Env, base context.Context, now time.Time, d time.Duration,
 ) (context.Context, context.CancelFunc) {

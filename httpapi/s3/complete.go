@@ -21,7 +21,7 @@ import (
 
 const minPartBytes = 5 << 20 // of all parts but the last
 
-// namedPart is a part as a completion names it.
+// namedPart is an entry in the list of parts of a CompleteMultipartUpload.
 type namedPart struct {
 	PartNumber *int32
 	ETag       *string

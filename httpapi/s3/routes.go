@@ -30,7 +30,7 @@ type requestKey struct{}
 // addRoutes derives the router, the subresources and the names of actions from the table.
 func (s *Server) addRoutes(table []operation) {
 	s.router, s.subresources = router.New(), make(map[string]bool)
-	s.actions.object = []string{"s3:" + bypassGovernance} // it has no operation of its own
+	s.actions.object = []string{"s3:" + bypassGovernance} // no row of the table has this action
 	groups := make(map[string]map[selector]*operation)
 	for i := range table {
 		op := &table[i]
