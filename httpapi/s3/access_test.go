@@ -131,7 +131,7 @@ func TestPolicy_WhatWouldNotBeEnforcedIsRefused(t *testing.T) {
 		says(allow, "acme", "*", "/*"),
 		says(deny, "arn:aws:iam::1:root", "*", "/*"),
 		says("deny", "*", "*", "/*"),
-		says(deny, "*", "getobject", "/*"),
+		says(deny, "*", "GetThing", "/*"),
 		says(deny, "*", "*", "2/*"),
 		says(deny, "*", "*", "/${aws:username}/*"),
 		says(allow, "*", "*", "/*", `"NotResource":"arn:aws:s3:::pail/shut/*"`),
