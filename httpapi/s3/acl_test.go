@@ -74,12 +74,14 @@ func TestPublicAccessBlock_EachFlagIsEnforced(t *testing.T) {
 		s := newSite(t)
 		s.want("", "writer", "PUT /pail/a", "", public)
 		s.want("", "writer", "PUT /pail?policy", open)
+		acl := s.want("", "writer", "GET /pail/a?acl", "")
 		s.want("", "writer", putBlock, blockOf(flag))
 		unless := func(name string) string { return map[string]string{name: forbidden}[flag] }
 		s.want(unless("IgnorePublicAcls"), "", "GET /pail/a", "")
 		s.want(unless("RestrictPublicBuckets"), "", "GET /pail/open/a", "")
 		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail/b", "", public)
 		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail?acl", "", public)
+		s.want(unless("BlockPublicAcls"), "writer", "PUT /pail/shut/a?acl", acl)
 		s.want(unless("BlockPublicPolicy"), "writer", "PUT /pail?policy", open)
 		assert.Contains(t, s.want("", "writer", "GET /pail?publicAccessBlock", ""), "<"+flag+">true")
 	}
@@ -96,4 +98,11 @@ func TestOwnership_BucketOwnerEnforcedDisablesACLs(t *testing.T) {
 	s.want("", "writer", "PUT /pail?ownershipControls", enforced)
 	s.want(forbidden, "", "GET /pail/a", "")
 	s.want(errOtherACL.Code, "writer", "PUT /pail/b", "", public)
+}
+
+func TestPublicAccessBlock_StopsAPublicUploadThatBeganEarlier(t *testing.T) {
+	s := newSite(t)
+	_, id, _ := strings.Cut(s.want("", "writer", "POST /pail/a?uploads", "", public), "<UploadId>")
+	s.want("", "writer", "PUT /pail?publicAccessBlock", blockOf("BlockPublicAcls"))
+	s.want(forbidden, "writer", "POST /pail/a?uploadId="+id[:2*uploadIDBytes], onePart)
 }

@@ -15,7 +15,7 @@ const (
 	withHold           = fieldLegalHold + ": ON"
 )
 
-func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
+func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 	const header = "x-amz-bypass-governance-retention: true"
 	for line, body := range map[string]string{
 		"DELETE /pail/shut/a?versionId=1": "", "PUT /pail/shut/a?retention": "<Retention/>",
@@ -24,7 +24,13 @@ func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
 		s := newSite(t)
 		bypasses := func(key string, headers ...string) bool {
 			s.want("", key, line, body, headers...)
-			return s.store.change.BypassGovernance
+			bypassed := s.store.change.BypassGovernance
+			if assert.Equal(t, bypassed, len(s.audited) == 1, "%s: audited", line) && bypassed {
+				a := <-s.audited
+				assert.Equal(t, []string{key, "default", "/pail/shut/a"}, []string{a.Who.Name, a.Tenant, a.Path})
+				assert.Equal(t, s.store.change.VersionId, a.Version)
+			}
+			return bypassed
 		}
 		assert.False(t, bypasses("admin"), line)
 		assert.True(t, bypasses("admin", header), line)
@@ -34,7 +40,24 @@ func TestLock_ABypassNeedsTheHeaderAndThePermission(t *testing.T) {
 		assert.False(t, bypasses("admin", header), line)
 		s.setPolicy(says(allow, "writer", bypassGovernance, "/shut/*"))
 		assert.True(t, bypasses("writer", header), line)
+
+		s.want(forbidden, "writer", "PUT /pail?policy", policyText(says(allow, "writer", bypassGovernance, "/*")))
+		all := policyText(says(allow, "*", "*", "/*"))
+		s.want("", "admin", "PUT /pail?policy", all)
+		s.want("", "writer", "PUT /pail?policy", all)
+		assert.False(t, bypasses("writer", header), "%s: a writer has allowed itself to bypass", line)
 	}
+}
+
+func TestLock_NoPolicyOpensItToRequestsWithoutAKey(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(allow, "*", "*", "/*"))
+	s.want(forbidden, "", "PUT /pail/b", "", withMode, withDate)
+	s.want(forbidden, "", "PUT /pail/b", "", withHold)
+	s.want(forbidden, "", "PUT /pail/shut/a?retention", "<Retention/>")
+	s.want(forbidden, "", "PUT /pail/shut/a?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+	s.want("", "", "DELETE /pail/shut/a?versionId=1", "", "x-amz-bypass-governance-retention: true")
+	assert.False(t, s.store.change.BypassGovernance)
 }
 
 func TestLock_AWriteNeedsTheActionsOfItsLock(t *testing.T) {
@@ -66,5 +89,50 @@ func TestLock_IsShownOnlyToCallersWhoMayReadIt(t *testing.T) {
 		h := &s.answers("", s.request(key, "HEAD /pail/open/a", "")).Header
 		got := string(h.Peek(fieldLockMode)) + string(h.Peek(fieldLockUntil)) + string(h.Peek(fieldLegalHold))
 		assert.Equal(t, want, got)
+	}
+}
+
+// newLockedSite returns a site whose bucket has object lock with a default retention of two years.
+func newLockedSite(t *testing.T) *site {
+	s := newSite(t)
+	s.want("", "writer", "PUT /pail?versioning",
+		"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	s.want("", "writer", "PUT /pail?object-lock", "<ObjectLockConfiguration><ObjectLockEnabled>Enabled"+
+		"</ObjectLockEnabled><Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Years>2</Years></DefaultRetention></Rule>"+
+		"</ObjectLockConfiguration>")
+	return s
+}
+
+func TestLock_ADefaultRetentionInYearsHas365DaysEach(t *testing.T) {
+	s := newLockedSite(t)
+	assert.EqualValues(t, 2*365*24*3600, s.store.versioning[0].Lock.Seconds)
+	assert.Contains(t, s.want("", "reader", "GET /pail?object-lock", ""), "<Years>2<")
+}
+
+func TestLock_IsSetByAnUploadAndByACopyOntoItself(t *testing.T) {
+	s := newLockedSite(t)
+	assertLocked := func(path string) {
+		t.Helper()
+		file := s.store.composed.File
+		row := &messages.FileRow{Lock: file.Lock}
+		assert.Equal(t, path, file.Path)
+		assert.Equal(t, retention{"COMPLIANCE", "2999-01-01T00:00:00.000Z"}, retentionOf(row), path)
+		assert.Equal(t, "ON", holdOf(row), path)
+	}
+	line, etags := s.uploadParts([]string{"a"}, withMode, withDate, withHold)
+	s.want("", "writer", line, completionXML(partXML(1, etags[0])))
+	assertLocked("/pail/a")
+	s.want("", "writer", "PUT /pail/open/a", "", withMode, withDate, withHold,
+		"X-Amz-Copy-Source: pail/open/a", "X-Amz-Metadata-Directive: REPLACE")
+	assertLocked("/pail/open/a")
+}
+
+func TestLock_AChangeNamesItsVersion(t *testing.T) {
+	s := newLockedSite(t)
+	row := s.store.rows["default/pail/open/a"]
+	row.Version, row.Versioned = 16, true
+	for _, query := range []string{"legal-hold", "legal-hold&versionId=16"} {
+		s.want("", "writer", "PUT /pail/open/a?"+query, "<LegalHold><Status>OFF</Status></LegalHold>")
+		assert.EqualValues(t, 16, s.store.change.VersionId, query)
 	}
 }

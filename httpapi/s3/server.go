@@ -56,6 +56,8 @@ type Config struct {
 	Log    *slog.Logger
 	// Refused, if not nil, is called for each request that fails authentication or authorization.
 	Refused func(name, method, path, from, code string)
+	// Audit, if not nil, is called concurrently for each version whose governance retention a request bypasses.
+	Audit func(Bypass)
 }
 
 // Server answers S3 requests. It implements pipeline.Protocol.

@@ -69,6 +69,7 @@ func (w wire) parse() *Request {
 	rawPath, query, _ := strings.Cut(string(h.RequestURI()), "?")
 	path, _ := url.PathUnescape(rawPath)
 	r := &Request{Method: w.method, Host: string(h.Host()), RawPath: rawPath, Path: path, Header: h}
+	r.Headers = AppendHeaders(nil, h)
 	if bucket, found := strings.CutSuffix(r.Host, ".s3.test"); found {
 		r.HostBucket = bucket
 	}
@@ -205,6 +206,7 @@ func TestVerify_Version4(t *testing.T) {
 		"URL expired":       {link, 61 * time.Second, "AccessDenied"},
 		"URL of the future": {link, -time.Hour, "AccessDenied"},
 		"URL for 8 days":    {link.replace("Expires=60", "Expires=691200"), 0, "AuthorizationQueryParametersError"},
+		"URL and hash":      {link.with(hashHeader + ": " + unsignedPayload), 0, "AccessDenied"},
 		"URL and header":    {link.with(plain.headers[2]), 0, "InvalidArgument"},
 	} {
 		if got := c.outcome(newVerifier(), testNow.Add(c.later)); got != c.want {
@@ -284,6 +286,9 @@ func TestVerifyForm_ChecksThePolicysSignature(t *testing.T) {
 		v := newVerifier()
 		if s, err := v.VerifyForm(fields, testNow.Add(24*time.Hour)); err != nil || s.AccessKey != "AK" {
 			t.Errorf("%v: %v", fields, err)
+		}
+		if _, err := v.VerifyForm(fields, testNow.Add(8*24*time.Hour)); fields["x-amz-date"] != "" && err == nil {
+			t.Error("a Version 4 form is valid for more than a week")
 		}
 		fields["policy"] = "q"
 		if _, err := v.VerifyForm(fields, testNow); s3err.Code(err) != "SignatureDoesNotMatch" {
