@@ -15,8 +15,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// The one that lags, and the one that has forgotten, lack what the third has, which is away. In half of the cases the
-// one that lags has heard of it, and waits a while.
+// One voter lags and one was restored, so both lack entries of the third, which is down. In half of the cases the
+// lagging voter knows that these entries exist, and waits a while.
 func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 	for number := range 6 {
 		p := newProbeOf(t, Params{Seed: 840 + uint64(number), Nodes: 3, Still: true})

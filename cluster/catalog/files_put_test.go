@@ -35,7 +35,7 @@ func TestPutFile_StoresTheRowAndAccountsForIt(t *testing.T) {
 	assert.Equal(t, uint64(110), r.volume(1).CommittedEnd)
 
 	_, ok = r.c.Stat("other", "/a")
-	assert.False(t, ok, "each tenant has a namespace of its own")
+	assert.False(t, ok, "each tenant has a separate namespace")
 }
 
 func TestPutFile_WithoutATimeHasThatOfTheProposal(t *testing.T) {

@@ -41,7 +41,9 @@ func TestLock_ABypassNeedsHeaderAndPermissionAndIsAudited(t *testing.T) {
 		s.setPolicy(says(allow, "writer", bypassGovernance, "/shut/*"))
 		assert.True(t, bypasses("writer", header), line)
 
-		s.want(forbidden, "writer", "PUT /pail?policy", policyText(says(allow, "writer", bypassGovernance, "/*")))
+		for _, action := range []string{bypassGovernance, "BYPASSgovernanceRetention"} {
+			s.want(forbidden, "writer", "PUT /pail?policy", policyText(says(allow, "writer", action, "/*")))
+		}
 		all := policyText(says(allow, "*", "*", "/*"))
 		s.want("", "admin", "PUT /pail?policy", all)
 		s.want("", "writer", "PUT /pail?policy", all)

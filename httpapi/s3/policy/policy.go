@@ -58,6 +58,7 @@ func (p *Policy) Public() bool {
 
 // AllowsByName reports whether a statement allows an action by its name, and not only by a pattern.
 func (p *Policy) AllowsByName(action string) bool {
+	action = strings.ToLower(action)
 	return slices.ContainsFunc(p.statements, func(s statement) bool {
 		return s.effect == Allow && slices.ContainsFunc(s.actions, func(a pattern) bool { return a.text == action })
 	})
