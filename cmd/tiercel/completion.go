@@ -36,7 +36,7 @@ func (a *app) completeValues(root *command) {
 	}
 	words := map[string][]string{
 		"output": {"table", "json"}, "tier": {"1", "2", "3"}, "disk-type": {"auto", "nvme", "ssd", "hdd"},
-		"discovery": {"static", "etcd", "consul", "kubernetes"}, "log-level": {"debug", "info", "warn", "error"},
+		"discovery": {"static", "etcd", "consul"}, "log-level": {"debug", "info", "warn", "error"},
 		"log-format": {"text", "json"},
 		"kind":       wordsOf(messages.JobKind_name),
 		"outcome": {"done", "unauthenticated", "permission_denied", "not_found", "license_denied",

@@ -22,7 +22,7 @@ var exceptions = []exception{
 	},
 	{
 		"actors/runtime/discovery", []string{"clock", "random", "lock", "network", "goroutine"},
-		"it talks to etcd, Consul and Kubernetes by their own clients, and tells actors what it found in a message",
+		"it talks to etcd and Consul by their own clients, and tells actors what it found in a message",
 	},
 	{
 		"actors/runtime/spans", []string{"clock", "lock"},

@@ -18,8 +18,7 @@ import (
 type carrier struct {
 	provider cluster.ClusterProvider
 	cluster  *cluster.Cluster
-	started  chan bool     // buffered; receives whether the provider started
-	ended    chan struct{} // closed when it has been shut down
+	started  chan bool // buffered; receives whether the provider started
 }
 
 // carry creates a carrier. It calls found with all registered addresses except address.
@@ -50,19 +49,15 @@ func (f *Finder) carry(address string, found func([]string)) (*carrier, error) {
 		}
 		found(addressesOf(topology.Members, address))
 	})
-	return &carrier{provider: provider, cluster: c, started: make(chan bool, 1), ended: make(chan struct{})}, nil
+	return &carrier{provider: provider, cluster: c, started: make(chan bool, 1)}, nil
 }
 
 // provider creates the provider for the configured service, and returns the cluster name to use with it.
 func (f *Finder) provider() (cluster.ClusterProvider, string, error) {
-	switch f.cfg.Kind {
-	case Etcd:
+	if f.cfg.Kind == Etcd {
 		return f.etcd()
-	case Consul:
-		return f.consul()
-	default:
-		return f.kubernetes()
 	}
+	return f.consul()
 }
 
 // addressesOf returns the members' addresses except own, sorted and without duplicates. The service's content is

@@ -10,29 +10,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"k8s.io/client-go/rest"
-
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 )
 
 // The supported services.
 const (
-	Etcd       = "etcd"
-	Consul     = "consul"
-	Kubernetes = "kubernetes"
+	Etcd   = "etcd"
+	Consul = "consul"
 )
 
 // Config selects the service. Credentials come from where the service's own tools look for them: ETCDCTL_USER,
-// ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY; CONSUL_HTTP_TOKEN, CONSUL_CACERT and so on; the
-// service account of the pod.
+// ETCDCTL_PASSWORD, ETCDCTL_CACERT, ETCDCTL_CERT and ETCDCTL_KEY; CONSUL_HTTP_TOKEN, CONSUL_CACERT and so on.
 type Config struct {
-	Kind    string   // Etcd, Consul or Kubernetes
+	Kind    string   // Etcd or Consul
 	Address []string // host:port or URL; at most one for Consul; empty for the service's default
 	Name    string   // nodes that register under the same name find each other
 	Log     *slog.Logger
-	// API names the Kubernetes API server; nil: that of the pod this process runs in.
-	API *rest.Config
 }
 
 // Intervals and timeouts.
@@ -54,41 +48,32 @@ type Finder struct {
 	stop    chan struct{}
 	changed chan struct{} // buffer of one
 
-	mu         sync.Mutex
-	latest     []string
-	known      bool // latest came from the service
-	running    *carrier
-	lastLookup *carrier // of the last Lookup
+	mu      sync.Mutex
+	latest  []string
+	known   bool // latest came from the service
+	running *carrier
 }
 
 // New checks cfg and the environment, without contacting the service. Errors: invalid_argument.
 func New(cfg Config) (*Finder, error) {
 	const op = "discovery"
 	switch {
-	case !slices.Contains([]string{Etcd, Consul, Kubernetes}, cfg.Kind):
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is none of etcd, consul and kubernetes", cfg.Kind)
+	case cfg.Kind != Etcd && cfg.Kind != Consul:
+		return nil, model.Errorf(model.CodeInvalidArgument, op, "%q is neither etcd nor consul", cfg.Kind)
 	case cfg.Name == "":
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"a name is needed under which the nodes of one cluster register")
 	case cfg.Kind == Consul && len(cfg.Address) > 1:
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"consul needs one address, that of the local agent; %d addresses were given", len(cfg.Address))
-	case cfg.Kind == Kubernetes && len(cfg.Address) > 0:
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"kubernetes discovery uses the pod's service account; give no address")
 	}
 	cfg.Log = cfg.Log.With("discovery", cfg.Kind, "name", cfg.Name)
 	f := &Finder{cfg: cfg, stop: make(chan struct{}), changed: make(chan struct{}, 1)}
-	switch cfg.Kind {
-	case Etcd:
+	if cfg.Kind == Etcd {
 		_, err := f.etcdConfig()
 		return f, err
-	case Consul:
-		_, err := f.consulConfig()
-		return f, err
 	}
-	var err error
-	f.cfg.API, err = f.kubernetesConfig()
+	_, err := f.consulConfig()
 	return f, err
 }
 
@@ -101,9 +86,6 @@ func (f *Finder) Start(address string, tell func(addresses []string)) {
 
 // run starts the provider, however long that takes.
 func (f *Finder) run(address string) {
-	if !f.awaitLookup() {
-		return
-	}
 	var c *carrier
 	for {
 		var err error
@@ -131,23 +113,6 @@ func (f *Finder) run(address string) {
 			return
 		case <-time.After(retryEvery):
 		}
-	}
-}
-
-// awaitLookup waits until the provider of the last Lookup has shut down, because its shutdown could remove a new
-// registration. It returns false if the Finder stops first.
-func (f *Finder) awaitLookup() bool {
-	f.mu.Lock()
-	lookup := f.lastLookup
-	f.mu.Unlock()
-	if lookup == nil {
-		return true
-	}
-	select {
-	case <-lookup.ended:
-		return true
-	case <-f.stop:
-		return false
 	}
 }
 
@@ -201,16 +166,11 @@ func (f *Finder) Lookup(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, f.unanswered(err)
 	}
-	// On shutdown the Kubernetes provider removes this pod's labels, even if it registered nothing. That must finish
-	// before this node registers.
-	f.mu.Lock()
-	f.lastLookup = c
-	f.mu.Unlock()
 	defer f.shutDown(c)
 	go func() {
 		err := c.provider.StartClient(c.cluster)
 		if err == nil && f.cfg.Kind == Etcd {
-			f.reached.Store(true) // the other providers return before they contact the service
+			f.reached.Store(true) // the Consul provider returns before it contacts the agent
 		}
 		c.started <- err == nil
 		failed <- err
@@ -255,12 +215,11 @@ func (f *Finder) Stop() {
 	}
 }
 
-// shutDown stops a provider and waits up to stopTime. It lets a starting provider finish first, because the etcd and
-// Kubernetes providers panic if they are shut down earlier.
+// shutDown stops a provider and waits up to stopTime. It lets a starting provider finish first, because the etcd
+// provider panics if it is shut down earlier.
 func (f *Finder) shutDown(c *carrier) {
 	done := make(chan error, 1)
 	go func() {
-		defer close(c.ended)
 		var err error
 		if <-c.started {
 			err = c.provider.Shutdown(true)

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"k8s.io/client-go/rest"
 
 	"tiercel/cluster/model"
 )
@@ -210,16 +209,6 @@ func TestConsul_NodesFindEachOtherAndAForgottenOneIsToldAgain(t *testing.T) {
 	}, waitTimeout, 50*time.Millisecond)
 }
 
-func TestKubernetes_NodesFindEachOther(t *testing.T) {
-	cluster := newFakeKubernetes(t)
-	findEachOther(t, func(node int) Config {
-		// A node that has been stopped may still take its labels off. The provider lets
-		// those that it finds on its pod stand, with the port of the node before.
-		assert.Eventually(t, func() bool { return len(cluster.labels(node)) == 0 }, waitTimeout, 10*time.Millisecond)
-		return Config{Kind: Kubernetes, Name: "ml", API: &rest.Config{Host: cluster.address(node)}}
-	})
-}
-
 func TestPatient_AServiceThatIsDownIsNotAskedInALoop(t *testing.T) {
 	agent := newFakeConsul(t)
 	agent.break500()
@@ -245,7 +234,6 @@ func TestNew_RefusesWhatCannotWork(t *testing.T) {
 	t.Setenv("ETCDCTL_CACERT", "/nowhere/ca.pem")
 	for _, cfg := range []Config{
 		{Kind: "zookeeper", Name: "ml"}, {Kind: Etcd}, {Kind: Consul, Name: "ml", Address: []string{"a:1", "b:2"}},
-		{Kind: Kubernetes, Name: "ml", Address: []string{"a:1"}}, {Kind: Kubernetes, Name: "ml"},
 		{Kind: Etcd, Name: "ml"},
 	} {
 		cfg.Log = slog.New(slog.DiscardHandler)

@@ -1,6 +1,5 @@
-// Package discovery finds the addresses of other nodes through etcd, Consul or Kubernetes, by protoactor's cluster
-// providers. A node registers its rpc address under a name, and learns the addresses of the other nodes under that
-// name.
+// Package discovery finds the addresses of other nodes through etcd or Consul, using protoactor's cluster providers.
+// A node registers its rpc address under a name, and learns the addresses of the other nodes under that name.
 //
 // The addresses are only hints. The log and the nodes themselves decide membership, liveness and the master. Only the
 // provider of protoactor's cluster package runs here, without gossip, grains or remote. While the service is down,

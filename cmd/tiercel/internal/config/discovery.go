@@ -11,6 +11,15 @@ import (
 // maxServices bounds the addresses of one discovery service.
 const maxServices = 16
 
+func parseDiscovery(dst *string, v string) error {
+	if v == "kubernetes" {
+		return errors.New("the kubernetes mode was removed, because DNS names in --join do the job: " +
+			"list the pods of a headless service, such as --join tiercel-0.tiercel:8892,tiercel-1.tiercel:8892, " +
+			"and leave out --discovery and --found")
+	}
+	return parseOneOf(dst, v, "static", "etcd", "consul")
+}
+
 // parseServices reads addresses separated by commas, each host:port or a URL.
 func parseServices(dst *[]string, v string) error {
 	*dst = nil
@@ -38,7 +47,7 @@ func parseServices(dst *[]string, v string) error {
 	return nil
 }
 
-// discoveryName matches names that all discovery services accept. Kubernetes labels are the strictest.
+// discoveryName matches a DNS label, which both etcd and Consul accept as a name.
 var discoveryName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 func parseName(dst *string, v string) error {
@@ -61,14 +70,10 @@ func checkDiscovery(s *Server) []error {
 					"with static discovery name nodes with --join"))
 		}
 		if d.Found {
-			problems = append(problems, errors.New("found: is for --discovery etcd, consul or kubernetes; "+
+			problems = append(problems, errors.New("found: is for --discovery etcd or consul; "+
 				"with static discovery a node without --join founds a cluster by itself"))
 		}
 		return problems
-	}
-	if d.Kind == "kubernetes" && len(d.Address) > 0 {
-		problems = append(problems,
-			errors.New("discovery-address: kubernetes discovery uses the pod's service account; leave it out"))
 	}
 	if d.Kind == "consul" && len(d.Address) > 1 {
 		problems = append(problems,

@@ -156,6 +156,11 @@ func TestLoad_IgnoresWhatTheVerbsAndKubernetesSet(t *testing.T) {
 	require.Error(t, err)
 }
 
+func TestLoad_TheRemovedKubernetesDiscoveryNamesItsReplacement(t *testing.T) {
+	_, err := load(t, "", nil, "--discovery", "kubernetes")
+	require.ErrorContains(t, err, "DNS names in --join")
+}
+
 // Labels decide failure domains: the file and the flag must mean the same.
 func TestLoad_ValuesOfTheFileAreItsText(t *testing.T) {
 	for _, text := range []string{"010", "07", "0o17", "0x10", "1e3", "1.10", "2026-01-01", "yes", "1_000", `"010"`} {

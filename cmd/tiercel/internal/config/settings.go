@@ -54,7 +54,7 @@ type Access struct {
 
 // Discovery says how this node finds addresses of others, beside Join.
 type Discovery struct {
-	Kind    string   // static: by Join alone; etcd, consul, kubernetes
+	Kind    string   // static: by Join alone; etcd, consul
 	Address []string // of the service; none: its default
 	Name    string   // the nodes of one cluster register under it
 	Found   bool     // found a cluster when nobody is registered yet
@@ -105,10 +105,8 @@ var settings = []setting{
 			"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
 	{name: "discovery", value: "static",
-		usage: "`HOW` nodes find each other: static (by --join), etcd, consul or kubernetes",
-		parse: func(s *Server, v string) error {
-			return parseOneOf(&s.Discovery.Kind, v, "static", "etcd", "consul", "kubernetes")
-		}},
+		usage: "`HOW` nodes find each other: static (by --join), etcd or consul",
+		parse: func(s *Server, v string) error { return parseDiscovery(&s.Discovery.Kind, v) }},
 	{name: "discovery-address",
 		usage: "`HOST:PORT,…` or URLs of etcd, or of the Consul agent (default: on this machine, its usual port)",
 		parse: func(s *Server, v string) error { return parseServices(&s.Discovery.Address, v) }},
