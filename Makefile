@@ -1,10 +1,15 @@
 # Tiercel. You need Go, make and git; the rest comes with the module.
 #
 #   make run     build and start one node on ./tiercel-data
-#   make test    the checks that find most, in about six minutes
+#   make test    the checks that find most, in about six minutes on two cores
 #   make ci      everything that must hold before a change goes in
 #
 # The others are for working on it; CONTRIBUTING.md says when.
+
+# Every target compiles with the same flags, so that all share one build cache. Tests that run the go command inherit
+# them. Only the race detector needs cgo.
+export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
+export CGO_ENABLED := 0
 
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 DATA     ?= ./tiercel-data
@@ -26,9 +31,11 @@ FRESH_LINK_SEEDS ?= 6
 SPACE_SEEDS ?= 1000
 FRESH_SPACE_SEEDS ?= 100
 FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
-# Of the planted bugs make test tries one of sixty and make ci one of thirty, others for each commit.
-SOME_PLANTED := $(shell expr $(FRESH_SEED) % 60 + 1)/60
-PLANTED      ?= $(shell expr $(FRESH_SEED) % 30 + 1)/30
+# make test runs one in this many tests of the simulator, and make ci tries one in twenty planted bugs. Each commit gets
+# a different selection.
+STORY_SHARES ?= 6
+PLANTED      ?= $(shell expr $(FRESH_SEED) % 20 + 1)/20
+MAX_BINARY_BYTES := 50000000
 # Newest commit that users have. Its clusters are upgraded to the present one.
 RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
 # Last commit of cluster version 4, which counts shared records once for each reference.
@@ -43,30 +50,53 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
 	sim-cluster sim-links sim-space sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
-	bench proto lint fuzz clean
+	bench proto lint fuzz clean format size notices unit stories some-stories
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
 
+# -w leaves out the debugger's tables. Stack traces, pprof and perf do not need them.
 build:
-	CGO_ENABLED=0 go build -trimpath -ldflags "$(STAMP)" -o bin/tiercel ./cmd/tiercel
+	go build -ldflags "-w $(STAMP)" -o bin/tiercel ./cmd/tiercel
+
+size: build
+	@bytes=$$(wc -c <bin/tiercel); echo "bin/tiercel has $$bytes bytes; the limit is $(MAX_BINARY_BYTES)"; \
+		[ $$bytes -le $(MAX_BINARY_BYTES) ]
+
+notices:
+	go test -count=1 ./internal/linked -update
 
 DRILLS := ./cmd/tiercel/internal/drill
 
-# The architecture test and generated code are Go tests like the others. Nothing is cached:
-# planted bugs depend on all of the source.
-test: lint
-	@echo "planted bugs: share $(SOME_PLANTED)"
-	TIERCEL_SEEDS=20 PLANTED_SHARE=$(SOME_PLANTED) \
-		go test -count=1 -timeout 20m $$(go list ./... | grep -v /internal/drill)
+# The simulator uses one core, so it runs next to the other packages.
+test: format size
+	@$(MAKE) --no-print-directory -j2 some-stories unit
+
+# The architecture test and the checks of generated files are Go tests like the others. They read all of the source, so
+# results are not cached. Planted bugs are only checked to fit the code.
+unit:
+	TIERCEL_SEEDS=20 PLANTED_SHARE=none \
+		go test -vet=all -count=1 -timeout 20m $$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
+
+# The tests of the simulator, with few seeds.
+stories:
+	TIERCEL_SEEDS=20 go test -count=1 -timeout 60m ./actors/simtest
+
+some-stories:
+	@echo "simulator: one test in $(STORY_SHARES); make stories runs them all"
+	@some=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' actors/simtest/*_test.go | grep -v 'Seeds$$' | \
+			awk '(NR + $(FRESH_SEED)) % $(STORY_SHARES) == 0' | tr '\n' '|'); \
+		TIERCEL_SEEDS=10 go test -vet=all -count=1 -timeout 20m -run "^($${some}TestSeeds|TestClusterSeeds)\$$" \
+			./actors/simtest
 
 planted:
 	go test -count=1 -timeout 60m ./internal/planted
 
 # Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
 # processor runs beside them, at the lowest priority.
-ci: openapi golangci test python dashboard-test s3-clients
-	@nice -n 19 $(MAKE) --no-print-directory sim-fresh race-compile packages-test >bin/beside.log 2>&1 & beside=$$!; \
+ci: size openapi golangci lint unit python dashboard-test s3-clients
+	@nice -n 19 $(MAKE) --no-print-directory stories sim-fresh race-compile packages-test >bin/beside.log 2>&1 & \
+		beside=$$!; \
 		$(MAKE) --no-print-directory drills; drills=$$?; \
 		wait $$beside; beside=$$?; cat bin/beside.log; [ $$drills = 0 ] && [ $$beside = 0 ]
 	@$(MAKE) --no-print-directory race-if-possible
@@ -99,16 +129,16 @@ bin/golangci-lint: .ci/golangci/go.mod
 	go -C .ci/golangci build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 race:
-	go test -p 1 -race -short -count=1 -timeout 20m $(RACED)
+	CGO_ENABLED=1 go test -p 1 -race -short -count=1 -timeout 20m $(RACED)
 
 # Fills the build cache for race, which reports any error.
 .PHONY: race-compile
 race-compile:
-	@go test -race -run '^$$' $(RACED) >/dev/null 2>&1 || true
+	@CGO_ENABLED=1 go test -race -run '^$$' $(RACED) >/dev/null 2>&1 || true
 
 # The race detector needs a C compiler, which a user's machine may not have.
 race-if-possible:
-	@if [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null 2>&1; then \
+	@if command -v "$$(go env CC)" >/dev/null 2>&1; then \
 		$(MAKE) --no-print-directory race; \
 	else \
 		echo "race detector: NOT RUN, it needs a C compiler (gcc)"; \
@@ -264,7 +294,7 @@ COMMIT_TIME ?= $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 .PHONY: packages image-push packages-test FORCE
 
 bin/linux-%/tiercel: FORCE
-	CGO_ENABLED=0 GOOS=linux GOARCH=$* go build -trimpath -ldflags "-s -w $(STAMP)" -o $@ ./cmd/tiercel
+	GOOS=linux GOARCH=$* go build -ldflags "-s -w $(STAMP)" -o $@ ./cmd/tiercel
 
 packages: build $(ARCH:%=bin/linux-%/tiercel)
 	rm -rf bin/dist
@@ -290,9 +320,11 @@ proto:
 	go run ./internal/protogen
 	go run ./internal/apidoc
 
-lint:
+format:
 	@unformatted=$$(gofmt -l .); \
 	if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
+
+lint: format
 	go vet ./...
 	go tool staticcheck ./...
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"time"
@@ -14,19 +13,6 @@ import (
 )
 
 // The baselines measure the machine's limits in the same run: HTTP without storage, and storage without HTTP.
-
-// startEcho starts this program again as a bare HTTP server.
-func startEcho() (*server, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("find the bench itself: %w", err)
-	}
-	s, err := startChild(exec.Command(self, "echo"))
-	if err != nil {
-		return nil, fmt.Errorf("start the echo server: %w", err)
-	}
-	return s, nil
-}
 
 // serveBare serves a handler on a free port.
 func serveBare(handler fasthttp.RequestHandler, ready func(address string)) error {

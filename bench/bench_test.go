@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -65,7 +64,7 @@ func TestLoop_EndsWhenItsTimeIsUp(t *testing.T) {
 	m, err := l.run()
 	require.NoError(t, err)
 	assert.Positive(t, m.Operations)
-	assert.Greater(t, len(m.stored), int(m.Operations)-1, "warm-up stores but is not measured")
+	assert.Greater(t, len(m.stored), int(m.Operations), "warm-up stores but is not measured")
 	assert.GreaterOrEqual(t, m.Seconds, 0.05)
 }
 
@@ -148,38 +147,17 @@ func TestLargeFile_ComparesChecksums(t *testing.T) {
 	assert.Contains(t, out, "server peak")
 	assert.Contains(t, out, "verified: crc32c")
 
-	err := exchangeLargeFile(&bytes.Buffer{}, startFake(t, fake{corrupt: true}), nil, largeFileOptions{size: 3 << 20})
+	err := exchangeLargeFile(&bytes.Buffer{}, startFake(t, fake{corrupt: true}), nil, 3<<20, 0)
 	require.ErrorContains(t, err, "came back with crc32c")
-}
-
-func TestWorkloads_RunOnAServerThatRunsAlready(t *testing.T) {
-	addr := startFake(t, fake{})
-	for _, name := range []string{"put", "get", "mixed", "delete", "list"} {
-		var out bytes.Buffer
-		arguments := []string{
-			name, "--server", "http://" + addr, "--size", "100", "--connections", "2", "--prepare", "20", "--count",
-			"20", "--output", "json",
-		}
-		require.NoError(t, run(t.Context(), &out, arguments))
-		var m measurement
-		require.NoError(t, json.Unmarshal(out.Bytes(), &m))
-		assert.Equal(t, uint64(20), m.Operations, name)
-		assert.Empty(t, m.Failures, name)
-		assert.NotEmpty(t, m.Sync, name)
-	}
 }
 
 func TestRun_RefusesWrongUsage(t *testing.T) {
 	for _, arguments := range [][]string{
 		{},
 		{"fly"},
-		{"put", "--size", "big"},
-		{"put", "--server", "localhost"},
-		{"put", "--connections", "0"},
-		{"put", "--tier", "4"},
-		{"put", "--output", "xml"},
-		{"get", "--prepare", "0"},
-		{"put", "--duration", "0s"},
+		{"million", "--size", "big"},
+		{"million", "--connections", "-1"},
+		{"link", "--large", "0"},
 		{"suite", "extra"},
 		{"suite", "--duration", "0s"},
 		{"million", "--files", "0"},
@@ -201,17 +179,13 @@ func TestProfile_IsFetchedWhileTheLoopRuns(t *testing.T) {
 	}))
 	defer profiles.Close()
 	name := filepath.Join(t.TempDir(), "cpu.pprof")
-	arguments := []string{
-		"put", "--server", "http://" + startFake(t, fake{}), "--size", "10", "--duration", "20ms", "--warm-up", "1ms",
-		"--pprof", strings.TrimPrefix(profiles.URL, "http://"), "--profile", name,
-	}
-	require.NoError(t, run(t.Context(), &bytes.Buffer{}, arguments))
+	l := countLoop(startFake(t, fake{}), 0, put(newFileSet("/b/", 10, 0, 1)))
+	l.warmUp, l.duration = time.Millisecond, 20*time.Millisecond
+	_, err := l.runProfiled(t.Context(), strings.TrimPrefix(profiles.URL, "http://"), name)
+	require.NoError(t, err)
 	text, err := os.ReadFile(name)
 	require.NoError(t, err)
 	assert.Equal(t, "profile of 1 seconds", string(text))
-
-	err = fetchProfile(t.Context(), "", time.Second, name)
-	require.ErrorContains(t, err, "--pprof")
 }
 
 func TestMaster_RefusesSizesThatTellNothing(t *testing.T) {

@@ -71,7 +71,7 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	flags.StringVar(&o.dataDir, "data-dir", "",
 		"`directory` on the disk that is measured (default: the system's for temporary files)")
 	flags.StringVar(&report, "json", "", "`file` for all figures, of each round too")
-	if err := parse(flags, arguments); err != nil {
+	if err := parse(flags, arguments, "turn", "warm-up"); err != nil {
 		return err
 	}
 	o.programs = append([]program{{name: "old", path: before}}, after...)
@@ -118,14 +118,18 @@ func (o *compareOptions) check() error {
 		}
 		seen[p.name] = true
 	}
-	return positive(map[string]int64{"turn": int64(o.turn), "warm-up": int64(o.warmUp)})
+	return nil
 }
 
 // compare runs each workload on all programs; the results include those before an error.
 func compare(ctx context.Context, o compareOptions) ([]comparison, error) {
 	var results []comparison
 	for _, w := range o.works {
-		c, err := o.run(ctx, w)
+		var c comparison
+		err := inDirectory(o.dataDir, func(dir string) (err error) {
+			c, err = o.run(ctx, w, dir)
+			return err
+		})
 		if ctx.Err() != nil { // the interrupt may have made the programs fail
 			err = ctx.Err()
 		}
@@ -141,12 +145,7 @@ func compare(ctx context.Context, o compareOptions) ([]comparison, error) {
 }
 
 // run runs one workload: every program on a new data directory, by turns.
-func (o *compareOptions) run(ctx context.Context, w work) (c comparison, err error) {
-	dir, err := os.MkdirTemp(o.dataDir, "tiercel-bench-")
-	if err != nil {
-		return c, fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+func (o *compareOptions) run(ctx context.Context, w work, dir string) (c comparison, err error) {
 	var all []*contender
 	defer func() {
 		for _, each := range all {

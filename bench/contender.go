@@ -95,32 +95,19 @@ func (c *contender) startWeed(dir string) error {
 	}
 	defer func() { _ = log.Close() }() // the process has its own
 	cmd := exec.Command(c.path, arguments...)
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
+	cmd.Stderr = log
+	child, err := procs.Launch(cmd)
+	if err != nil {
 		return err
 	}
-	c.addrs, c.processes = []string{"127.0.0.1:" + strconv.Itoa(ports[0])}, []process{{pid: cmd.Process.Pid}}
+	c.addrs, c.processes = []string{"127.0.0.1:" + strconv.Itoa(ports[0])}, []process{{pid: child.PID()}}
 	c.set.route, c.set.sync = "", "?fsync=true"
-	ended := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // its status is that of the signal, or its log says more
-		close(ended)
-	}()
-	c.stop = func() error {
-		_ = cmd.Process.Kill() // it may have ended
-		<-ended
-		return nil
-	}
-	probe := loop{addr: c.addrs[0], connections: 1, count: 1, timeout: time.Minute, op: put(c.set), first: 1 << 60}
+	c.stop = (&server{child: child}).kill
+	probe := loop{addr: c.addrs[0], connections: 1, count: 1, op: put(c.set), first: 1 << 60}
 	var last measurement
 	procs.Until(procs.Timeout, func() bool {
 		last, err = probe.run()
-		select {
-		case <-ended:
-			return true
-		default:
-			return err != nil || last.Operations == 1
-		}
+		return !child.Running() || err != nil || last.Operations == 1
 	})
 	if err == nil && last.Operations == 1 {
 		return nil
@@ -134,7 +121,7 @@ func (c *contender) startWeed(dir string) error {
 func (c *contender) prepare(warmUp time.Duration) error {
 	var stored []uint64
 	if c.work.reads > 0 {
-		m, err := c.loop(put(c.set), loop{count: c.work.reads}).run()
+		m, err := loop{conns: c.conns, op: put(c.set), count: c.work.reads}.run()
 		if err != nil {
 			return err
 		}
@@ -143,19 +130,11 @@ func (c *contender) prepare(warmUp time.Duration) error {
 		}
 	}
 	c.op = c.work.operation(c.set, stored)
-	m, err := c.loop(c.op, loop{duration: warmUp, first: 1 << 32}).run()
-	if err == nil && m.Operations == 0 { // a busy machine can spend the whole warm-up before the first request
-		m, err = c.loop(c.op, loop{count: 1, first: 1 << 32}).run()
-	}
+	m, err := loop{conns: c.conns, op: c.op, duration: warmUp, first: 1 << 32}.run()
 	if err == nil && m.Operations == 0 {
 		err = fmt.Errorf("no request succeeded: %s", m.failureList())
 	}
 	return err
-}
-
-func (c *contender) loop(op operation, l loop) loop {
-	l.conns, l.connections, l.op = c.conns, len(c.conns), op
-	return l
 }
 
 // turn runs the workload for a while. Every request begins and ends within it, so that processor time and requests
@@ -165,7 +144,7 @@ func (c *contender) turn(round int, length time.Duration) error {
 	if err != nil {
 		return err
 	}
-	m, err := c.loop(c.op, loop{duration: length, first: uint64(round+2) << 32}).run()
+	m, err := loop{conns: c.conns, op: c.op, duration: length, first: uint64(round+2) << 32}.run()
 	if err != nil {
 		return err
 	}

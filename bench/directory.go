@@ -12,9 +12,8 @@ import (
 
 // directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again unchanged.
 func directoryCommand(ctx context.Context, w io.Writer, arguments []string) error {
-	flags, size := newFlags("directory"), byteSize(4<<10)
-	binary := flags.String("binary", "bin/tiercel", "the `program`, both server and client")
-	dataDir := flags.String("data-dir", "", "where to put the temporary `directory`")
+	var r rig
+	flags, size := r.flags("directory"), byteSize(4<<10)
 	files := flags.Int("files", 20_000, "in the directory")
 	rounds := flags.Int("rounds", 3, "each to a new path")
 	flags.Var(&size, "size", "of each file")
@@ -22,14 +21,14 @@ func directoryCommand(ctx context.Context, w io.Writer, arguments []string) erro
 		return err
 	}
 	fmt.Fprintln(w, machine())
-	return withServer(*binary, *dataDir, func(s *server, dir string) error {
-		source := filepath.Join(dir, "source")
+	return r.withServer(func(s *server) error {
+		source := filepath.Join(s.dir, "source")
 		if err := writeDirectory(source, *files, int(size)); err != nil {
 			return err
 		}
 		for run := range 2 * *rounds {
 			target := fmt.Sprint("/models/", run/2)
-			put := exec.CommandContext(ctx, *binary, "put", source, target, "--server", s.http, "--output", "json")
+			put := exec.CommandContext(ctx, r.binary, "put", source, target, "--server", s.http, "--output", "json")
 			out, err := put.Output()
 			var sum struct{ Files, Seconds float64 }
 			if err == nil {

@@ -4,7 +4,6 @@
 //
 //	go run ./bench suite                                the standard set, side by side, on a server of its own
 //	go run ./bench compare --old A --new B              programs by turns in one run, as ratios with their spread
-//	go run ./bench put --server http://127.0.0.1:8880   one workload (put, get, list, …) on a running server
 //	go run ./bench million --files 1000000 --size 1024  memory and disk per small file, time to restart
 //	go run ./bench largefile --size 5GiB                one huge file in and out, server memory meanwhile
 //	go run ./bench s3                                   the same work over REST and over S3, by turns
@@ -13,7 +12,7 @@
 // The last one needs no server: bench/master runs the master's own actors in simulation. The other commands know the
 // server only by its HTTP interface, its `ready` line and what Linux tells about a process. It refuses to report
 // figures without saying how they were synced, and counts an operation only when the answer was right. bench/README.md
-// explains the method.
+// explains the method. To measure a cluster that is already running, use `tiercel bench`.
 //
 // Read first: loop.go (the closed loop), workload.go (what one operation is).
 package main

@@ -8,56 +8,45 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 )
 
 // fairnessRun measures one tenant alone and next to an abusive one, by turns on one server.
 type fairnessRun struct {
+	rig
 	uploads, idle, rounds int
 	duration              time.Duration
 	server                *server
 	victim, abuser        string // their Authorization lines
 }
 
-func fairnessCommand(w io.Writer, arguments []string) (err error) {
+func fairnessCommand(w io.Writer, arguments []string) error {
 	r := &fairnessRun{}
-	flags := newFlags("fairness")
-	binary := flags.String("binary", "bin/tiercel", "the server `program`")
-	dataDir := flags.String("data-dir", "", "where to put the temporary data `directory`")
+	flags := r.flags("fairness")
 	flags.IntVar(&r.uploads, "uploads", 500, "slow uploads of the other tenant")
 	flags.IntVar(&r.idle, "idle", 2000, "idle connections without a token")
 	flags.IntVar(&r.rounds, "rounds", minRounds, "turns alone and under load")
 	flags.DurationVar(&r.duration, "duration", time.Second, "of each workload in one turn")
-	if err := parse(flags, arguments); err != nil {
+	if err := parse(flags, arguments, "rounds", "duration"); err != nil {
 		return err
 	}
-	if err := positive(map[string]int64{"rounds": int64(r.rounds), "duration": int64(r.duration)}); err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp(*dataDir, "tiercel-bench-")
-	if err != nil {
-		return fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	tokens := filepath.Join(dir, "tokens.yaml")
-	for tenant, line := range map[string]*string{"victim": &r.victim, "abuser": &r.abuser} {
-		token, err := exec.Command(*binary, "token", "create", "--file", tokens, "--name", tenant,
-			"--role", "read-write", "--tenant", tenant).Output()
-		if err != nil {
-			return fmt.Errorf("create a token: %w", err)
+	return inDirectory(r.dataDir, func(dir string) error {
+		tokens := filepath.Join(dir, "tokens.yaml")
+		for tenant, line := range map[string]*string{"victim": &r.victim, "abuser": &r.abuser} {
+			token, err := exec.Command(r.binary, "token", "create", "--file", tokens, "--name", tenant,
+				"--role", "read-write", "--tenant", tenant).Output()
+			if err != nil {
+				return fmt.Errorf("create a token: %w", err)
+			}
+			*line = "Authorization: Bearer " + strings.TrimSpace(string(token)) + "\r\n"
 		}
-		*line = "Authorization: Bearer " + strings.TrimSpace(string(token)) + "\r\n"
-	}
-	r.server, err = startServer(*binary, filepath.Join(dir, "data"), false, "--auth-tokens", tokens, "--s3", "off")
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, r.server.stop(syscall.SIGTERM)) }()
-	return r.run(w)
+		return r.withServer(func(s *server) error {
+			r.server = s
+			return r.run(w)
+		}, "--auth-tokens", tokens, "--s3", "off")
+	})
 }
 
 var fairnessWorkloads = []string{"put 4 KiB", "get 4 KiB", "put 1 MiB"}
@@ -94,8 +83,7 @@ func medianAt(rounds [][]float64, workload int) float64 {
 	for _, round := range rounds {
 		rates = append(rates, round[workload])
 	}
-	slices.Sort(rates)
-	return rates[len(rates)/2]
+	return median(rates)
 }
 
 // turn returns the victim's operations a second in each of fairnessWorkloads, on new connections.

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"os/exec"
 	"sync"
-	"syscall"
 
 	"github.com/valyala/fasthttp"
 )
@@ -26,14 +24,12 @@ const floorEntryBytes = 128
 
 // startFloor starts this program again as a floor.
 func (c *contender) startFloor(dir string) error {
-	cmd := exec.Command(c.path, "floor", c.work.key)
-	cmd.Dir = dir
-	s, err := startChild(cmd)
-	if err != nil {
+	s := &server{command: []string{c.path, "floor", c.work.key}, workDir: dir}
+	if err := s.start(); err != nil {
 		return err
 	}
 	c.addrs, c.processes = []string{s.http}, []process{s.process}
-	c.stop = func() error { return s.stop(syscall.SIGKILL) }
+	c.stop = s.kill
 	return nil
 }
 

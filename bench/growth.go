@@ -1,61 +1,42 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"syscall"
-	"time"
 )
 
 // growthBatch files share a directory, and travel in one request.
 const growthBatch = 1000
 
 // growthCommand fills one catalog in steps of ten, and measures the same things at each size.
-func growthCommand(w io.Writer, arguments []string) (err error) {
-	flags := newFlags("growth")
-	binary := flags.String("binary", "bin/tiercel", "the server `program`")
-	parent := flags.String("data-dir", "", "where to put the temporary data `directory`")
+func growthCommand(w io.Writer, arguments []string) error {
+	var r rig
+	flags := r.flags("growth")
 	most := flags.Uint64("files", 10_000_000, "of the last step; ten million need 8 GiB of memory and 6 GiB of disk")
 	if err := parse(flags, arguments); err != nil {
 		return err
 	}
-	dir, err := os.MkdirTemp(*parent, "tiercel-bench-")
-	if err != nil {
-		return fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	data := filepath.Join(dir, "data")
-	s, err := startServer(*binary, data, false)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.stop(syscall.SIGKILL)) }()
 	fmt.Fprintf(w,
 		"%s\n| files | CPU µs a file stored | peak B a file | p50 µs: GET | list directories | list first page | "+
 			"list last directory | restart after a kill, s | B a file then |\n|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n",
 		machine())
-	for stored, files := uint64(0), uint64(100_000); files <= *most; stored, files = files, 10*files {
-		if err := grow(w, s, stored, files); err != nil {
-			return err
+	return r.withServer(func(s *server) error {
+		for stored, files := uint64(0), uint64(100_000); files <= *most; stored, files = files, 10*files {
+			if err := grow(w, s, stored, files); err != nil {
+				return err
+			}
+			s.child.Kill()
+			if err := s.start(); err != nil {
+				return err
+			}
+			resident, err := s.memory("VmRSS")
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(w, " %.1f | %d |\n", s.started.Seconds(), uint64(resident)/files)
 		}
-		if err := s.stop(syscall.SIGKILL); err != nil {
-			return err
-		}
-		again, err := startServer(*binary, data, false)
-		if err != nil {
-			return err
-		}
-		s = again
-		resident, err := s.memory("VmRSS")
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(w, " %.1f | %d |\n", s.started.Seconds(), uint64(resident)/files)
-	}
-	return nil
+		return nil
+	})
 }
 
 // grow fills the server up to files files, and writes the cells of the table that need no restart.
@@ -63,7 +44,7 @@ func grow(w io.Writer, s *server, stored, files uint64) error {
 	const prefix = "/bench/growth/"
 	m, err := loop{
 		addr: s.http, connections: 2, first: stored / growthBatch, count: (files - stored) / growthBatch,
-		timeout: time.Minute, op: putBatch(newFileSet(prefix, 16, 1, 10), growthBatch), server: &s.process,
+		op: putBatch(newFileSet(prefix, 16, 1, 10), growthBatch), server: &s.process,
 	}.runWithoutFailures()
 	if err != nil {
 		return err
@@ -79,7 +60,7 @@ func grow(w io.Writer, s *server, stored, files uint64) error {
 		fetch(page),
 		fetch(fmt.Sprintf("%sb%d/d9/", page, files/growthBatch-1)),
 	} {
-		m, err := loop{addr: s.http, connections: 1, count: 2000, timeout: time.Minute, op: op}.runWithoutFailures()
+		m, err := loop{addr: s.http, connections: 1, count: 2000, op: op}.runWithoutFailures()
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 
 // besideJobs measures the p99 of durable PUTs at rest and beside background work.
 type besideJobs struct {
+	rig
 	out     io.Writer
 	cluster *procs.Cluster
 	rounds  int
@@ -21,11 +22,9 @@ type besideJobs struct {
 	turns   uint64
 }
 
-func jobsCommand(w io.Writer, arguments []string) (err error) {
+func jobsCommand(w io.Writer, arguments []string) error {
 	b := besideJobs{out: w, limit: 50 << 20}
-	flags := newFlags("jobs")
-	binary := flags.String("binary", "bin/tiercel", "the server `program`")
-	parent := flags.String("data-dir", "", "where to put the temporary data `directory`; it needs 5 GiB")
+	flags := b.flags("jobs")
 	flags.IntVar(&b.rounds, "rounds", 2*minRounds, "turns of half a second at rest, and as many beside the work")
 	flags.Var(&b.limit, "limit", "`bytes` a second of a scrub or a rebalance")
 	if err := parse(flags, arguments); err != nil {
@@ -34,13 +33,12 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	if b.rounds < minRounds {
 		return fmt.Errorf("%w: --rounds must be at least %d, or chance decides", errUsage, minRounds)
 	}
-	dir, err := os.MkdirTemp(*parent, "tiercel-bench-")
-	if err != nil {
-		return fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	return inDirectory(b.dataDir, b.measure)
+}
+
+func (b *besideJobs) measure(dir string) (err error) {
 	b.cluster, err = procs.Start(procs.Options{
-		Binary: *binary, Dir: dir, Nodes: 3, Args: []string{"--disk-type", "ssd", "--capacity", "2GiB"},
+		Binary: b.binary, Dir: dir, Nodes: 3, Args: []string{"--disk-type", "ssd", "--capacity", "2GiB"},
 	})
 	if err != nil {
 		return err
@@ -49,7 +47,7 @@ func jobsCommand(w io.Writer, arguments []string) (err error) {
 	if err := b.fill(); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s\n| beside | p99 at rest, ms | p99 beside it, ms | ratio |\n|---|--:|--:|--:|\n", machine())
+	fmt.Fprintf(b.out, "%s\n| beside | p99 at rest, ms | p99 beside it, ms | ratio |\n|---|--:|--:|--:|\n", machine())
 	if err := errors.Join(b.compare("snapshot", b.snapshot), b.compare("scrub", b.job)); err != nil {
 		return err
 	}
@@ -84,7 +82,7 @@ func (b *besideJobs) fill() error {
 }
 
 func (b *besideJobs) run(l loop) (measurement, error) {
-	l.addr, l.timeout = b.cluster.Nodes[0].HTTP, time.Minute
+	l.addr = b.cluster.Nodes[0].HTTP
 	return l.runWithoutFailures()
 }
 
@@ -98,7 +96,7 @@ func (b *besideJobs) turn() (float64, error) {
 	return 1e3 * m.P99.Seconds(), err
 }
 
-// turnsWhile returns the sorted results of at most b.rounds turns, each begun while running was true.
+// turnsWhile returns the results of at most b.rounds turns, each begun while running was true.
 func (b *besideJobs) turnsWhile(running func() bool) (p99s []float64, err error) {
 	for len(p99s) < b.rounds && running() {
 		p99, err := b.turn()
@@ -110,7 +108,6 @@ func (b *besideJobs) turnsWhile(running func() bool) (p99s []float64, err error)
 	if len(p99s) == 0 {
 		return nil, errors.New("the work ended before it could be measured")
 	}
-	slices.Sort(p99s)
 	return p99s, nil
 }
 

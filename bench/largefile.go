@@ -9,14 +9,6 @@ import (
 	"time"
 )
 
-// largeFileOptions configures the test of one huge file.
-type largeFileOptions struct {
-	binary  string
-	dataDir string
-	size    int64
-	tier    int
-}
-
 // stream generates content of any length: a repeated random block, stamped with its offset. It keeps a checksum of the
 // bytes read.
 type stream struct {
@@ -43,67 +35,55 @@ func (s *stream) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// runLargeFile stores one huge file, reads it back, compares checksums and
-// reports the server's peak memory in either direction.
-func runLargeFile(w io.Writer, o largeFileOptions) error {
-	return withServer(o.binary, o.dataDir, func(s *server, _ string) error {
-		return exchangeLargeFile(w, s.http, &s.process, o)
-	})
+// putStream stores size bytes of a stream as file n. open makes the stream.
+func putStream(s *fileSet, size int64, open func() *stream) operation {
+	return func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "PUT", path: s.path(n), header: s.header(), stream: open(), size: size})
+		return size, failure(a, err, 201, 200)
+	}
 }
 
-// exchangeLargeFile is runLargeFile on a running server.
-func exchangeLargeFile(w io.Writer, addr string, server *process, o largeFileOptions) error {
-	c := newConn(addr, time.Hour)
-	defer c.close()
-	set := fileSet{tier: o.tier}
-	const path = filesRoute + "/bench/large.bin"
-	sent := newStream()
-	err := timed(w, "put", o.size, server, func() error {
-		a, err := c.do(request{method: "PUT", path: path, header: set.header(), stream: sent, size: o.size})
-		if err == nil && a.status != 201 && a.status != 200 {
-			err = fmt.Errorf("put: status %d: %s", a.status, a.body)
+// getStream copies file n to sink, and checks its size.
+func getStream(s *fileSet, size int64, sink io.Writer) operation {
+	return func(w *worker, n uint64) (int64, string) {
+		a, err := w.conn.do(request{method: "GET", path: s.path(n), sink: sink})
+		if code := failure(a, err, 200); code != "" || a.length == size {
+			return size, code
 		}
-		return err
-	})
-	if err != nil {
+		return 0, codeWrongContent
+	}
+}
+
+func largeFileCommand(w io.Writer, arguments []string) error {
+	var r rig
+	flags, size := r.flags("largefile"), byteSize(5<<30)
+	flags.Var(&size, "size", "of the file")
+	tier := flags.Int("tier", 1, "1, 2 or 3")
+	if err := parse(flags, arguments); err != nil {
 		return err
 	}
-	received := crc32.New(castagnoli)
-	err = timed(w, "get", o.size, server, func() error {
-		a, err := c.do(request{method: "GET", path: path, sink: received})
-		if err == nil && (a.status != 200 || a.length != o.size) {
-			err = fmt.Errorf("get: status %d, %d bytes of %d", a.status, a.length, o.size)
+	fmt.Fprintln(w, machine())
+	return r.withServer(func(s *server) error { return exchangeLargeFile(w, s.http, &s.process, int64(size), *tier) })
+}
+
+// exchangeLargeFile stores one file, reads it back and compares checksums.
+func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, tier int) error {
+	set, sent, received := newFileSet("/bench/large/", 0, tier, 1), newStream(), crc32.New(castagnoli)
+	var results []measurement
+	for _, l := range []loop{
+		{name: "put " + sizeName(size), sync: syncMode(tier), op: putStream(set, size, func() *stream { return sent })},
+		{name: "get " + sizeName(size), sync: "–", op: getStream(set, size, received)},
+	} {
+		l.addr, l.server, l.connections, l.count, l.timeout = addr, server, 1, 1, time.Hour
+		m, err := l.runWithoutFailures()
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
 		}
-		return err
-	})
-	if err != nil {
-		return err
+		results = append(results, m)
 	}
 	if sent.sum.Sum32() != received.Sum32() {
 		return fmt.Errorf("the file came back with crc32c %08x, not %08x", received.Sum32(), sent.sum.Sum32())
 	}
-	_, err = fmt.Fprintf(w, "verified: crc32c %08x of %s (%s)\n", received.Sum32(), sizeName(o.size), syncMode(o.tier))
-	return err
-}
-
-// timed runs one direction and reports its speed and the server's peak memory.
-func timed(w io.Writer, name string, size int64, server *process, exchange func() error) error {
-	if server != nil {
-		server.resetPeak()
-	}
-	begin := time.Now()
-	if err := exchange(); err != nil {
-		return err
-	}
-	seconds := time.Since(begin).Seconds()
-	line := fmt.Sprintf("%s %s: %.1f s, %.0f MB/s", name, sizeName(size), seconds, float64(size)/1e6/seconds)
-	if server != nil {
-		peak, err := server.memory("VmHWM")
-		if err != nil {
-			return err
-		}
-		line += fmt.Sprintf(", server peak %d MiB resident", peak>>20)
-	}
-	_, err := fmt.Fprintln(w, line)
-	return err
+	fmt.Fprintf(w, "verified: crc32c %08x\n\n", received.Sum32())
+	return table(w, results)
 }

@@ -14,6 +14,7 @@ import (
 
 // linkBench measures a link between two clusters of its own.
 type linkBench struct {
+	rig
 	nodes, rate, files int
 	large              byteSize
 	duration           time.Duration
@@ -30,31 +31,23 @@ const (
 
 func linkCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	b := &linkBench{out: w, large: 512 << 20}
-	flags := newFlags("link")
-	binary := flags.String("binary", "bin/tiercel", "the server `program`")
-	dataDir := flags.String("data-dir", "", "where to put the temporary data `directory`s")
+	flags := b.flags("link")
 	roundTrip := flags.Duration("round-trip", 100*time.Millisecond, "of the second line")
 	flags.IntVar(&b.nodes, "nodes", 1, "of each cluster")
 	flags.IntVar(&b.rate, "rate", 200, "files a second of the steady load")
 	flags.IntVar(&b.files, "files", 20_000, "in the backlog of small files; rounded up to whole batches")
 	flags.Var(&b.large, "large", "size of the large file")
 	flags.DurationVar(&b.duration, "duration", 5*time.Second, "of each load")
-	if err := parse(flags, arguments); err != nil {
-		return err
-	}
-	if err := positive(map[string]int64{
-		"nodes": int64(b.nodes), "rate": int64(b.rate), "files": int64(b.files), "large": int64(b.large),
-		"duration": int64(b.duration),
-	}); err != nil {
+	if err := parse(flags, arguments, "nodes", "rate", "files", "large", "duration"); err != nil {
 		return err
 	}
 	for _, c := range []**procs.Cluster{&b.source, &b.target} {
-		dir, err := os.MkdirTemp(*dataDir, "tiercel-bench-link")
+		dir, err := os.MkdirTemp(b.dataDir, "tiercel-bench-link")
 		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(dir)
-		if *c, err = procs.Start(procs.Options{Binary: *binary, Dir: dir, Nodes: b.nodes}); err != nil {
+		if *c, err = procs.Start(procs.Options{Binary: b.binary, Dir: dir, Nodes: b.nodes}); err != nil {
 			return err
 		}
 		defer (*c).Kill()

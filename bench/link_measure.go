@@ -93,12 +93,7 @@ func (b *linkBench) smallFiles() error {
 
 func (b *linkBench) largeFile() error {
 	set, size := b.fileSet("large"), int64(b.large)
-	fill := loop{connections: 1, count: 1, op: func(w *worker, n uint64) (int64, string) {
-		a, err := w.conn.do(request{
-			method: "PUT", path: set.path(n), header: set.header(), stream: newStream(), size: size,
-		})
-		return size, failure(a, err, 201)
-	}}
+	fill := loop{connections: 1, count: 1, op: putStream(set, size, newStream)}
 	return b.backlog("large file", fill, float64(size)/1e6, "MB")
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -16,12 +17,12 @@ type loop struct {
 	name        string
 	addr        string
 	connections int
-	conns       []*conn       // one for each connection, left open at the end; nil: new ones to addr
+	conns       []*conn       // used instead of addr and connections, and left open
 	warmUp      time.Duration // not measured
 	duration    time.Duration // zero: until count
 	count       uint64        // operations, warm-up included; zero: until duration
 	first       uint64        // number of the first operation
-	timeout     time.Duration // of one request
+	timeout     time.Duration // of one request; zero: a minute
 	op          operation
 	server      *process // whose CPU and memory are read; nil: unknown
 	sync        string   // how writes are made durable, for the report
@@ -36,7 +37,6 @@ type worker struct {
 	buf      []byte
 	filled   *fileSet
 	latency  latency.Histogram
-	ops      uint64
 	moved    int64
 	failures map[string]uint64
 }
@@ -51,154 +51,100 @@ func (w *worker) content(s *fileSet) []byte {
 
 // measurement is the result of one run of a loop.
 type measurement struct {
-	Name        string            `json:"name"`
-	Sync        string            `json:"sync"`
-	Connections int               `json:"connections"`
-	Seconds     float64           `json:"seconds"`
-	Operations  uint64            `json:"operations"`
-	Moved       int64             `json:"moved_bytes"`
-	Failures    map[string]uint64 `json:"failures,omitempty"`
-	P50         time.Duration     `json:"p50_ns"`
-	P99         time.Duration     `json:"p99_ns"`
-	P999        time.Duration     `json:"p999_ns"`
-	Max         time.Duration     `json:"max_ns"`
-	ClientCPU   time.Duration     `json:"client_cpu_ns"`
-	ServerCPU   time.Duration     `json:"server_cpu_ns"` // zero: unknown
-	ServerPeak  int64             `json:"server_peak_rss_bytes"`
-	stored      []uint64          // numbers of acknowledged files, warm-up included
+	Name        string
+	Sync        string
+	Connections int
+	Seconds     float64
+	Operations  uint64
+	Moved       int64
+	Failures    map[string]uint64
+	P50         time.Duration
+	P99         time.Duration
+	P999        time.Duration
+	Max         time.Duration
+	ClientCPU   time.Duration
+	ServerCPU   time.Duration // zero: unknown
+	ServerPeak  int64
+	stored      []uint64 // numbers of acknowledged files, warm-up included
 }
-
-// phases of a loop, read by every worker before each operation.
-const (
-	warming int32 = iota
-	measuring
-	finished
-)
 
 // run runs the loop to its end.
 func (l loop) run() (measurement, error) {
-	var phase atomic.Int32
-	var workers []*worker
-	done := make(chan struct{})
+	workers := make([]*worker, max(l.connections, len(l.conns)))
+	for i := range workers {
+		workers[i] = &worker{random: rand.New(rand.NewPCG(uint64(i), l.first)), failures: make(map[string]uint64)}
+		if l.conns != nil {
+			workers[i].conn = l.conns[i]
+			continue
+		}
+		workers[i].conn = newConn(l.addr, cmp.Or(l.timeout, time.Minute))
+		defer workers[i].conn.close()
+	}
+	var next atomic.Uint64
 	if l.warmUp > 0 {
-		workers = l.start(&phase, done)
-		waitFor(l.warmUp, done)
+		l.drive(workers, &next, l.warmUp, false)
 	}
 	before, err := l.usage(true)
 	if err != nil {
-		if phase.Store(finished); workers != nil {
-			<-done
-		}
 		return measurement{}, err
 	}
 	if l.onMeasuring != nil {
 		l.onMeasuring()
 	}
-	begin := time.Now()
-	phase.Store(measuring)
-	if workers == nil {
-		workers = l.start(&phase, done)
-	}
-	if l.duration > 0 {
-		waitFor(l.duration, done)
-		phase.Store(finished)
-	}
-	<-done
-	elapsed := time.Since(begin)
+	elapsed := l.drive(workers, &next, l.duration, true)
 	after, err := l.usage(false)
-	if err != nil {
-		return measurement{}, err
-	}
 	m := l.collect(workers)
 	m.Seconds = elapsed.Seconds()
 	m.ClientCPU, m.ServerCPU, m.ServerPeak = after.client-before.client, after.server-before.server, after.peak
-	return m, nil
+	return m, err
 }
 
-// start starts the workers; done is closed when all have ended.
-func (l loop) start(phase *atomic.Int32, done chan<- struct{}) []*worker {
-	var next atomic.Uint64
+// drive runs the workers until length has passed or the count is reached, and returns the time that took. Each worker
+// sends at least one request if the count allows it, however late it starts.
+func (l loop) drive(workers []*worker, next *atomic.Uint64, length time.Duration, measured bool) time.Duration {
 	var group sync.WaitGroup
-	workers := make([]*worker, l.connections)
-	for i := range workers {
-		w := &worker{
-			conn: l.conn(i), random: rand.New(rand.NewPCG(uint64(i), l.first)), failures: make(map[string]uint64),
-		}
-		workers[i] = w
+	start := time.Now()
+	for _, w := range workers {
 		group.Go(func() {
-			l.work(w, phase, &next)
-			if l.conns == nil {
-				w.conn.close()
+			for begin := time.Now(); ; {
+				n := next.Add(1) - 1
+				if l.count > 0 && n >= l.count {
+					return
+				}
+				moved, code := l.op(w, l.first+n)
+				end := time.Now()
+				if code == "" && measured {
+					w.latency.Record(end.Sub(begin))
+					w.moved += moved
+				} else if code != "" {
+					if w.failures[code]++; code == codeNoAnswer {
+						time.Sleep(10 * time.Millisecond) // do not flood a server that is down
+						end = time.Now()
+					}
+				}
+				if begin = end; length > 0 && end.Sub(start) >= length {
+					return
+				}
 			}
 		})
 	}
-	go func() { group.Wait(); close(done) }()
-	return workers
-}
-
-// conn returns the connection of worker i.
-func (l loop) conn(i int) *conn {
-	if l.conns != nil {
-		return l.conns[i]
-	}
-	return newConn(l.addr, l.timeout)
-}
-
-// waitFor waits for a while or until all is done.
-func waitFor(d time.Duration, done <-chan struct{}) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-done:
-	}
-}
-
-func (l loop) work(w *worker, phase *atomic.Int32, next *atomic.Uint64) {
-	begin := time.Now()
-	for {
-		before := phase.Load()
-		n := next.Add(1) - 1
-		if before == finished || l.count > 0 && n >= l.count {
-			return
-		}
-		moved, code := l.op(w, l.first+n)
-		end := time.Now()
-		took := end.Sub(begin)
-		begin = end
-		if code != "" {
-			if w.failures[code]++; code == codeNoAnswer {
-				begin = backOff() // do not flood a server that is down
-			}
-			continue
-		}
-		if before == measuring {
-			w.latency.Record(took)
-			w.ops++
-			w.moved += moved
-		}
-	}
-}
-
-// backOff waits a little after a failure and returns the time.
-func backOff() time.Time {
-	time.Sleep(10 * time.Millisecond)
-	return time.Now()
+	group.Wait()
+	return time.Since(start)
 }
 
 // collect sums up what the workers counted.
 func (l loop) collect(workers []*worker) measurement {
-	m := measurement{Name: l.name, Sync: l.sync, Connections: l.connections, Failures: make(map[string]uint64)}
+	m := measurement{Name: l.name, Sync: l.sync, Connections: len(workers), Failures: make(map[string]uint64)}
 	var all latency.Histogram
 	for _, w := range workers {
 		all.Merge(&w.latency)
-		m.Operations += w.ops
 		m.Moved += w.moved
 		m.stored = append(m.stored, w.stored...)
 		for code, n := range w.failures {
 			m.Failures[code] += n
 		}
 	}
+	m.Operations = all.Count()
 	m.P50, m.P99, m.P999, m.Max = all.Quantile(0.5), all.Quantile(0.99), all.Quantile(0.999), all.Max()
 	return m
 }

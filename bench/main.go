@@ -9,15 +9,12 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 )
 
 const usage = `usage: bench <command> [flags]
 
   suite      the standard set, side by side, on a server of its own
   compare    programs by turns in one run, as ratios (--old, --new)
-  put get mixed delete list
-             one workload on a running server (--server)
   million    many small files: memory and disk per file, time to restart
   directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
@@ -59,8 +56,6 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return suiteCommand(ctx, w, rest)
 	case "compare":
 		return compareCommand(ctx, w, rest)
-	case "put", "get", "mixed", "delete", "list":
-		return workloadCommand(ctx, w, name, rest)
 	case "million":
 		return millionCommand(w, rest)
 	case "directory":
@@ -71,8 +66,6 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return growthCommand(w, rest)
 	case "jobs":
 		return jobsCommand(w, rest)
-	case "batch":
-		return batchCommand(w, rest)
 	case "s3":
 		return s3Command(ctx, w, rest)
 	case "fairness":
@@ -96,8 +89,8 @@ func newFlags(name string) *flag.FlagSet {
 	return flags
 }
 
-// parse reads flags and refuses extra arguments.
-func parse(flags *flag.FlagSet, arguments []string) error {
+// parse reads flags. It rejects extra arguments, and values of the named flags that are not above zero.
+func parse(flags *flag.FlagSet, arguments []string, positive ...string) error {
 	if err := flags.Parse(arguments); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			flags.SetOutput(os.Stdout)
@@ -109,79 +102,10 @@ func parse(flags *flag.FlagSet, arguments []string) error {
 	if flags.NArg() > 0 {
 		return fmt.Errorf("%w: unexpected argument %q", errUsage, flags.Arg(0))
 	}
-	return nil
-}
-
-// positive returns a usage error if a flag is not above zero.
-func positive(flags map[string]int64) error {
-	for name, value := range flags {
-		if value <= 0 {
+	for _, name := range positive {
+		if value := flags.Lookup(name).Value.String(); value[0] == '0' || value[0] == '-' {
 			return fmt.Errorf("%w: --%s must be above zero", errUsage, name)
 		}
 	}
 	return nil
-}
-
-func suiteCommand(ctx context.Context, w io.Writer, arguments []string) error {
-	var o suiteOptions
-	flags := newFlags("suite")
-	flags.StringVar(&o.binary, "binary", "bin/tiercel", "the server `program`")
-	flags.StringVar(&o.dataDir, "data-dir", "", "where to put temporary data `directory`s (the disk that is measured)")
-	flags.DurationVar(&o.duration, "duration", 10*time.Second, "of each workload")
-	flags.DurationVar(&o.warmUp, "warm-up", 2*time.Second, "of each workload, not measured")
-	flags.StringVar(&o.profiles, "profile", "", "`directory` for CPU profiles of the server, one a workload")
-	if err := parse(flags, arguments); err != nil {
-		return err
-	}
-	if err := positive(map[string]int64{"duration": int64(o.duration)}); err != nil {
-		return err
-	}
-	if o.profiles != "" {
-		if err := os.MkdirAll(o.profiles, 0o755); err != nil {
-			return fmt.Errorf("make the directory for profiles: %w", err)
-		}
-	}
-	results, err := runSuite(ctx, o)
-	fmt.Fprintf(w, "%s\n", machine())
-	return errors.Join(err, table(w, results))
-}
-
-func millionCommand(w io.Writer, arguments []string) error {
-	o := millionOptions{}
-	size := byteSize(1 << 10)
-	flags := newFlags("million")
-	flags.StringVar(&o.binary, "binary", "bin/tiercel", "the server `program`")
-	flags.StringVar(&o.dataDir, "data-dir", "", "where to put the temporary data `directory`")
-	flags.Uint64Var(&o.files, "files", 1_000_000, "how many")
-	flags.Var(&size, "size", "of each")
-	flags.IntVar(&o.connections, "connections", 256, "that store them")
-	flags.IntVar(&o.tier, "tier", 1, "1, 2 or 3")
-	if err := parse(flags, arguments); err != nil {
-		return err
-	}
-	if o.size = int(size); o.files == 0 || o.connections <= 0 {
-		return fmt.Errorf("%w: --files and --connections must be above zero", errUsage)
-	}
-	if _, err := io.WriteString(w, machine()+"\n"); err != nil {
-		return err
-	}
-	return runMillion(w, o)
-}
-
-func largeFileCommand(w io.Writer, arguments []string) error {
-	o := largeFileOptions{}
-	size := byteSize(5 << 30)
-	flags := newFlags("largefile")
-	flags.StringVar(&o.binary, "binary", "bin/tiercel", "the server `program`")
-	flags.StringVar(&o.dataDir, "data-dir", "", "where to put the temporary data `directory`")
-	flags.Var(&size, "size", "of the file")
-	flags.IntVar(&o.tier, "tier", 1, "1, 2 or 3")
-	if err := parse(flags, arguments); err != nil {
-		return err
-	}
-	o.size = int64(size)
-	if _, err := io.WriteString(w, machine()+"\n"); err != nil {
-		return err
-	}
-	return runLargeFile(w, o)
 }

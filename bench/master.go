@@ -52,10 +52,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags.DurationVar(&o.Interval, "interval", 30*time.Second, "of the workers' heartbeats, in virtual time")
 	flags.IntVar(&o.Killed, "killed", 20, "workers that fall silent")
 	flags.StringVar(&profiles, "profile", "", "`directory` for CPU profiles, two for each size: joining, then everyday")
-	if err := parse(flags, arguments); err != nil {
-		return err
-	}
-	if err := positive(map[string]int64{"interval": int64(o.Interval), "killed": int64(o.Killed)}); err != nil {
+	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
 	}
 	if profiles != "" {

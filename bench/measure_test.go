@@ -25,14 +25,6 @@ func TestProcess_ReadsWhatLinuxTells(t *testing.T) {
 	assert.Equal(t, int64(1<<20), size)
 	_, err = parseStatus("Name:\tx\n", "VmRSS")
 	assert.Error(t, err)
-
-	inodes := make(map[string]bool)
-	listeningInodes(
-		"  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode\n"+
-			"   0: 0100007F:22B0 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 777 1\n"+
-			"   1: 0100007F:22B0 0100007F:9999 01 00000000:00000000 00:00000000 00000000  1000 0 888 1\n"+
-			"   2: 0100007F:22B1 00000000:0000 0A 00000000:00000000 00:00000000 00000000  1000 0 999 1\n", 8880, inodes)
-	assert.Equal(t, map[string]bool{"777": true}, inodes)
 }
 
 func TestDiskUsage_CountsBlocksAndLengths(t *testing.T) {
@@ -43,20 +35,6 @@ func TestDiskUsage_CountsBlocksAndLengths(t *testing.T) {
 	_, apparent, err := diskUsage(dir)
 	require.NoError(t, err)
 	assert.Equal(t, int64(1500), apparent)
-}
-
-func TestReady_NamesTheAddress(t *testing.T) {
-	for line, want := range map[string]string{
-		"ready http=127.0.0.1:8880 rpc=127.0.0.1:8892 node=n-1\n": "127.0.0.1:8880",
-		"ready rpc=x http=[::1]:1\n":                              "[::1]:1",
-		"ready http=\n":                                           "",
-		"getting ready http=1:2\n":                                "",
-		"":                                                        "",
-	} {
-		got, ok := parseReady(line)
-		assert.Equal(t, want, got)
-		assert.Equal(t, want != "", ok)
-	}
 }
 
 func TestByteSize_ReadsWhatItWrites(t *testing.T) {

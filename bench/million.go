@@ -1,111 +1,73 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
-	"syscall"
-	"time"
 )
 
-// millionOptions configures the test of many small files.
-type millionOptions struct {
-	binary      string
-	dataDir     string
-	files       uint64
-	size        int
-	connections int
-	tier        int
-}
-
-// runMillion stores many small files, then reports what each costs in memory
-// and on disk, and how long the server takes to come back: after a clean end
-// and after a kill.
-func runMillion(w io.Writer, o millionOptions) (err error) {
-	dir, err := os.MkdirTemp(o.dataDir, "tiercel-bench-")
-	if err != nil {
-		return fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	data := filepath.Join(dir, "data")
-	s, err := startServer(o.binary, data, false)
-	if err != nil {
+// millionCommand stores many small files. It reports what each costs in memory and on disk, and how long the server
+// takes to restart after SIGTERM and after SIGKILL.
+func millionCommand(w io.Writer, arguments []string) error {
+	var r rig
+	flags, size := r.flags("million"), byteSize(1<<10)
+	files := flags.Uint64("files", 1_000_000, "how many")
+	flags.Var(&size, "size", "of each")
+	connections := flags.Int("connections", 256, "that store them")
+	tier := flags.Int("tier", 1, "1, 2 or 3")
+	if err := parse(flags, arguments, "files", "connections"); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.stop(syscall.SIGKILL)) }() // s is whichever runs last
-	empty, err := s.memory("VmRSS")
-	if err != nil {
-		return err
-	}
-	set := newFileSet("/bench/million/", o.size, o.tier, 1000)
-	m, err := loop{
-		name: fmt.Sprintf("put %d files of %s", o.files, sizeName(int64(o.size))), sync: syncMode(o.tier), addr: s.http,
-		connections: o.connections, count: o.files, timeout: time.Minute, op: put(set), server: &s.process,
-	}.run()
-	if err != nil {
-		return err
-	}
-	if err := table(w, []measurement{m}); err != nil {
-		return err
-	}
-	stored := uint64(len(m.stored))
-	if stored == 0 {
-		return errors.New("nothing was stored")
-	}
-	resident, err := s.memory("VmRSS")
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(w, "\nstored: %d files, %d failed\n", stored, m.failed())
-	fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20,
-		(resident-empty)/int64(stored))
-	for _, way := range []struct {
-		name   string
-		signal syscall.Signal
-	}{{"a clean end", syscall.SIGTERM}, {"a kill", syscall.SIGKILL}} {
-		if s, err = restart(w, s, o, data, way.name, way.signal, set, m.stored, empty); err != nil {
+	fmt.Fprintln(w, machine())
+	return r.withServer(func(s *server) error {
+		empty, err := s.memory("VmRSS")
+		if err != nil {
 			return err
 		}
-	}
-	return nil
+		set := newFileSet("/bench/million/", int(size), *tier, 1000)
+		m, err := loop{
+			name: fmt.Sprintf("put %d files of %s", *files, sizeName(int64(size))), sync: syncMode(*tier), addr: s.http,
+			connections: *connections, count: *files, op: put(set), server: &s.process,
+		}.run()
+		resident, memoryErr := s.memory("VmRSS")
+		if err := cmp.Or(err, memoryErr, table(w, []measurement{m})); err != nil {
+			return err
+		}
+		if len(m.stored) == 0 {
+			return errors.New("nothing was stored")
+		}
+		fmt.Fprintf(w, "\nstored: %d files, %d failed\n", len(m.stored), m.failed())
+		fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20,
+			(resident-empty)/int64(len(m.stored)))
+		if err := cmp.Or(s.stop(), restart(w, s, "a clean end", set, m.stored, empty)); err != nil {
+			return err
+		}
+		s.child.Kill()
+		return restart(w, s, "a kill", set, m.stored, empty)
+	})
 }
 
-// restart ends the server, measures the disk, starts it again and reads a
-// sample of the files back.
-func restart(w io.Writer, s *server, o millionOptions, data, way string, signal syscall.Signal,
-	set *fileSet, stored []uint64, empty int64,
-) (*server, error) {
-	if err := s.stop(signal); err != nil {
-		return s, err
-	}
-	allocated, apparent, err := diskUsage(data)
-	if err != nil {
-		return s, err
+// restart measures the disk of a stopped server, starts it again and reads a sample of the files back.
+func restart(w io.Writer, s *server, way string, set *fileSet, stored []uint64, empty int64) error {
+	allocated, apparent, err := diskUsage(s.data)
+	if err := cmp.Or(err, s.start()); err != nil {
+		return err
 	}
 	n := int64(len(stored))
 	fmt.Fprintf(w, "disk after %s: %d MiB allocated, %d B a file; %d MiB of file lengths, %d B a file\n",
 		way, allocated>>20, allocated/n, apparent>>20, apparent/n)
-	again, err := startServer(o.binary, data, false)
+	resident, err := s.memory("VmRSS")
 	if err != nil {
-		return s, err
-	}
-	resident, err := again.memory("VmRSS")
-	if err != nil {
-		return again, err
+		return err
 	}
 	fmt.Fprintf(w, "restart after %s: ready in %.2f s, %d MiB resident, %d B a file\n",
-		way, again.started.Seconds(), resident>>20, (resident-empty)/n)
-	sample, err := loop{
-		name: "get", addr: again.http, connections: 16, count: min(uint64(n), 10_000), timeout: time.Minute,
-		op: get(set, stored, 1),
-	}.run()
-	if err == nil && sample.failed() > 0 {
-		err = fmt.Errorf("after %s stored files do not come back right: %s", way, sample.failureList())
+		way, s.started.Seconds(), resident>>20, (resident-empty)/n)
+	sample := loop{addr: s.http, connections: 16, count: min(uint64(n), 10_000), op: get(set, stored, 1)}
+	m, err := sample.runWithoutFailures()
+	if err != nil {
+		return fmt.Errorf("read the files after %s: %w", way, err)
 	}
-	if err == nil {
-		fmt.Fprintf(w, "verified after %s: %d files\n", way, sample.Operations)
-	}
-	return again, err
+	fmt.Fprintf(w, "verified after %s: %d files\n", way, m.Operations)
+	return nil
 }

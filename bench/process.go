@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -49,51 +48,6 @@ func ownCPU() time.Duration {
 		return 0
 	}
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
-}
-
-// findListener finds the process that listens on addr, or nil when it is not
-// ours to see (another user's, another machine's).
-func findListener(addr string) *process {
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return nil
-	}
-	number, err := strconv.ParseUint(port, 10, 16)
-	if err != nil {
-		return nil
-	}
-	inodes := make(map[string]bool)
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		if text, err := os.ReadFile(table); err == nil {
-			listeningInodes(string(text), uint16(number), inodes)
-		}
-	}
-	links, err := filepath.Glob("/proc/[0-9]*/fd/*")
-	if err != nil {
-		return nil
-	}
-	for _, link := range links {
-		target, err := os.Readlink(link)
-		if err != nil || !inodes[strings.TrimSuffix(strings.TrimPrefix(target, "socket:["), "]")] {
-			continue
-		}
-		if pid, err := strconv.Atoi(strings.Split(link, "/")[2]); err == nil {
-			return &process{pid: pid}
-		}
-	}
-	return nil
-}
-
-// listeningInodes adds the sockets of a /proc/net/tcp table that listen on port.
-func listeningInodes(table string, port uint16, inodes map[string]bool) {
-	const listening = "0A"
-	suffix := fmt.Sprintf(":%04X", port)
-	for line := range strings.Lines(table) {
-		fields := strings.Fields(line)
-		if len(fields) > 9 && fields[3] == listening && strings.HasSuffix(fields[1], suffix) {
-			inodes[fields[9]] = true
-		}
-	}
 }
 
 // diskUsage returns the allocated and the apparent size of the files under dir.

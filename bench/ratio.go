@@ -39,9 +39,8 @@ func signRank(n int) int {
 	return max(k, 1)
 }
 
-// median of sorted values.
-func median(sorted []float64) float64 {
-	n := len(sorted)
+func median(values []float64) float64 {
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 

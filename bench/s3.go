@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
 	"time"
 )
 
@@ -20,6 +17,7 @@ const (
 
 // s3Run measures the same work over REST and over S3, by turns on one server.
 type s3Run struct {
+	rig
 	rounds   int
 	duration time.Duration // of one turn with small files
 	large    byteSize
@@ -28,38 +26,26 @@ type s3Run struct {
 	server   *server
 }
 
-func s3Command(ctx context.Context, w io.Writer, arguments []string) (err error) {
+func s3Command(ctx context.Context, w io.Writer, arguments []string) error {
 	r := &s3Run{large: 256 << 20}
-	flags := newFlags("s3")
-	binary := flags.String("binary", "bin/tiercel", "the server `program`")
-	dataDir := flags.String("data-dir", "", "where to put the temporary data `directory`")
+	flags := r.flags("s3")
 	flags.IntVar(&r.rounds, "rounds", minRounds, "turns of each interface in each workload")
 	flags.DurationVar(&r.duration, "duration", time.Second, "of one turn with small files")
 	flags.Var(&r.large, "size", "of the large file, rounded down to parts of 8 MiB")
 	flags.BoolVar(&r.payload, "sign-bodies", false, "sign the SHA-256 of each body, as most clients do without TLS")
 	flags.StringVar(&r.profiles, "profile", "", "existing `directory` for CPU profiles of the last small turns")
-	if err := parse(flags, arguments); err != nil {
+	if err := parse(flags, arguments, "rounds", "duration"); err != nil {
 		return err
 	}
-	r.large -= r.large % s3PartBytes
-	err = positive(map[string]int64{"rounds": int64(r.rounds), "duration": int64(r.duration), "size": int64(r.large)})
-	if err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp(*dataDir, "tiercel-bench-")
-	if err != nil {
-		return fmt.Errorf("make a data directory: %w", err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	r.large = max(s3PartBytes, r.large-r.large%s3PartBytes)
 	address, err := freeAddress()
 	if err != nil {
 		return err
 	}
-	if r.server, err = startServer(*binary, filepath.Join(dir, "data"), r.profiles != "", "--s3", address); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, r.server.stop(syscall.SIGTERM)) }()
-	return r.run(ctx, w, address)
+	return r.withServer(func(s *server) error {
+		r.server = s
+		return r.run(ctx, w, address)
+	}, "--s3", address)
 }
 
 func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
@@ -84,26 +70,14 @@ func (r *s3Run) run(ctx context.Context, w io.Writer, address string) error {
 		}
 	}
 	size := int64(r.large)
-	whole := func(w *worker, n uint64) (int64, string) {
-		a, err := w.conn.do(request{method: "PUT", path: files.path(n), stream: newStream(), size: size})
-		return size, failure(a, err, 201, 200)
-	}
 	inParts := putInParts(objects, int(size/s3PartBytes), s3[:s3PartConnections])
 	once := func(conns []*conn, op operation) loop { return loop{conns: conns[:1], count: 1, op: op} }
 	name := "put " + sizeName(size) + ", S3 in parts"
-	if _, err := r.row(ctx, w, name, once(rest, whole), once(s3, inParts)); err != nil {
+	if _, err := r.row(ctx, w, name, once(rest, putStream(files, size, newStream)), once(s3, inParts)); err != nil {
 		return err
 	}
-	back := func(s *fileSet) operation {
-		return func(w *worker, n uint64) (int64, string) {
-			a, err := w.conn.do(request{method: "GET", path: s.path(n), sink: io.Discard})
-			if err == nil && a.length != size {
-				return 0, codeWrongContent
-			}
-			return size, failure(a, err, 200)
-		}
-	}
-	_, err := r.row(ctx, w, "get "+sizeName(size), once(rest, back(files)), once(s3, back(objects)))
+	_, err := r.row(ctx, w, "get "+sizeName(size),
+		once(rest, getStream(files, size, io.Discard)), once(s3, getStream(objects, size, io.Discard)))
 	return err
 }
 
@@ -139,7 +113,7 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 	for round := range r.rounds {
 		for _, side := range []int{round % 2, 1 - round%2} {
 			l, title, profile := []loop{rest, s3}[side], name+[]string{" REST", " S3"}[side], ""
-			l.connections, l.server, l.first = len(l.conns), &r.server.process, uint64(round)<<32
+			l.server, l.first = &r.server.process, uint64(round)<<32
 			if r.profiles != "" && round == r.rounds-1 {
 				profile = filepath.Join(r.profiles, strings.ReplaceAll(title, " ", "-")+".pprof")
 			}
@@ -155,10 +129,9 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 			cpus[side] = append(cpus[side], float64(m.ServerCPU.Microseconds())/float64(m.Operations))
 		}
 	}
-	middle := func(values []float64) float64 { return median(slices.Sorted(slices.Values(values))) }
 	_, err = fmt.Fprintf(w, "| %s | %.1f | %.1f | %s | %.1f | %.1f | %s |\n", name,
-		middle(rates[0]), middle(rates[1]), quotient(rates[0], rates[1]),
-		middle(cpus[0]), middle(cpus[1]), quotient(cpus[1], cpus[0]))
+		median(rates[0]), median(rates[1]), quotient(rates[0], rates[1]),
+		median(cpus[0]), median(cpus[1]), quotient(cpus[1], cpus[0]))
 	return last, err
 }
 

@@ -88,7 +88,7 @@ func putInParts(s *fileSet, parts int, conns []*conn) operation {
 			a, err := w.conn.do(request{method: "PUT", path: path, body: part})
 			return s3PartBytes, failure(a, err, 200)
 		}
-		m, err := loop{conns: conns, connections: len(conns), first: 1, count: uint64(parts), op: send}.run()
+		m, err := loop{conns: conns, first: 1, count: uint64(parts), op: send}.run()
 		if err != nil || m.failed() > 0 {
 			return 0, "parts: " + m.failureList()
 		}

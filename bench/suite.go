@@ -4,74 +4,73 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 )
 
-// suiteOptions configures the standard set.
-type suiteOptions struct {
-	binary   string
-	dataDir  string // holds temporary directories; "" is the system's
-	duration time.Duration
-	warmUp   time.Duration
-	profiles string // directory for CPU profiles of the server; "" for none
-}
-
-// suite runs the standard set in one go: baselines first, then each workload on
-// the same server.
+// suite runs the standard set: baselines first, then each workload on the same server.
 type suite struct {
-	options suiteOptions
-	server  *server
-	results []measurement
+	rig
+	duration, warmUp time.Duration
+	profiles         string // directory for CPU profiles of the server; "" for none
+	server           *server
+	results          []measurement
 }
 
-// runSuite returns all measurements, also those before an error.
-func runSuite(ctx context.Context, options suiteOptions) (results []measurement, err error) {
-	dir, err := os.MkdirTemp(options.dataDir, "tiercel-bench-")
-	if err != nil {
-		return nil, fmt.Errorf("make a data directory: %w", err)
+func suiteCommand(ctx context.Context, w io.Writer, arguments []string) error {
+	var s suite
+	flags := s.flags("suite")
+	flags.DurationVar(&s.duration, "duration", 10*time.Second, "of each workload")
+	flags.DurationVar(&s.warmUp, "warm-up", 2*time.Second, "of each workload, not measured")
+	flags.StringVar(&s.profiles, "profile", "", "`directory` for CPU profiles of the server, one a workload")
+	if err := parse(flags, arguments, "duration"); err != nil {
+		return err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s := &suite{options: options}
-	if err := s.baselines(dir); err != nil {
-		return s.results, err
-	}
-	s.server, err = startServer(options.binary, filepath.Join(dir, "data"), options.profiles != "")
-	if err != nil {
-		return s.results, err
-	}
-	defer func() { err = errors.Join(err, s.server.stop(syscall.SIGTERM)) }()
-	for _, step := range []func(context.Context) error{s.small, s.large} {
-		if err := step(ctx); err != nil {
-			return s.results, err
+	if s.profiles != "" {
+		if err := os.MkdirAll(s.profiles, 0o755); err != nil {
+			return fmt.Errorf("make the directory for profiles: %w", err)
 		}
 	}
-	return s.results, nil
+	err := inDirectory(s.dataDir, s.baselines)
+	if err == nil {
+		err = s.withServer(func(started *server) error {
+			s.server = started
+			if err := s.small(ctx); err != nil {
+				return err
+			}
+			return s.large(ctx)
+		})
+	}
+	fmt.Fprintln(w, machine())
+	return errors.Join(err, table(w, s.results))
 }
 
 // baselines measures the machine without Tiercel.
-func (s *suite) baselines(dir string) (err error) {
-	echoServer, err := startEcho()
+func (s *suite) baselines(dir string) error {
+	self, err := os.Executable()
 	if err != nil {
+		return fmt.Errorf("find the bench itself: %w", err)
+	}
+	echoServer := &server{command: []string{self, "echo"}}
+	if err := echoServer.start(); err != nil {
 		return err
 	}
+	defer echoServer.child.Kill()
 	set := newFileSet("/bench/echo/", 4<<10, 0, 64)
 	bare := loop{
 		name: "baseline: HTTP alone (fasthttp), 4 KiB", sync: "none", addr: echoServer.http, connections: 64,
-		warmUp: s.options.warmUp, duration: s.options.duration, timeout: time.Minute, op: put(set),
+		warmUp: s.warmUp, duration: s.duration, op: put(set),
 		server: &echoServer.process,
 	}
 	bareGet := bare
 	bareGet.name, bareGet.op = "baseline: HTTP alone, GET of 4 KiB", fetch(set.path(0))
-	// The echo server has no state and no SIGTERM handler.
-	defer func() { err = errors.Join(err, echoServer.stop(syscall.SIGKILL)) }()
 	for _, measure := range []func() (measurement, error){
 		bare.run, bareGet.run,
-		func() (measurement, error) { return runAppender(dir, 4<<10, 64, s.options.warmUp, s.options.duration) },
-		func() (measurement, error) { return runSequential(dir, s.options.duration) },
+		func() (measurement, error) { return runAppender(dir, 4<<10, 64, s.warmUp, s.duration) },
+		func() (measurement, error) { return runSequential(dir, s.duration) },
 	} {
 		m, err := measure()
 		if err != nil {
@@ -90,7 +89,7 @@ func (s *suite) small(ctx context.Context) error {
 		set := newFileSet(fmt.Sprintf("/bench/t%dc%d/", c.tier, c.connections), 4<<10, c.tier, 64)
 		m, err := s.run(ctx, loop{
 			name: "put 4 KiB", sync: syncMode(c.tier), connections: c.connections,
-			warmUp: s.options.warmUp, duration: s.options.duration, op: put(set),
+			warmUp: s.warmUp, duration: s.duration, op: put(set),
 		})
 		if err != nil {
 			return err
@@ -107,7 +106,7 @@ func (s *suite) small(ctx context.Context) error {
 		{name: "mixed 3 get : 1 put, 4 KiB", sync: syncMode(1), op: mixed(keptSet, kept.stored, 16), first: 1 << 40},
 		{name: "list, pages of 100", sync: "–", op: list(keptSet, kept.stored)},
 	} {
-		l.connections, l.warmUp, l.duration = 64, s.options.warmUp, s.options.duration
+		l.connections, l.warmUp, l.duration = 64, s.warmUp, s.duration
 		if _, err := s.run(ctx, l); err != nil {
 			return err
 		}
@@ -124,7 +123,7 @@ func (s *suite) large(ctx context.Context) error {
 	set := newFileSet("/bench/large/", 8<<20, 1, 4)
 	m, err := s.run(ctx, loop{
 		name: "put 8 MiB", sync: syncMode(1), connections: 4,
-		warmUp: s.options.warmUp, duration: s.options.duration, op: put(set),
+		warmUp: s.warmUp, duration: s.duration, op: put(set),
 	})
 	if err != nil {
 		return err
@@ -134,7 +133,7 @@ func (s *suite) large(ctx context.Context) error {
 	}
 	_, err = s.run(ctx, loop{
 		name: "get 8 MiB", sync: "–", connections: 4,
-		warmUp: s.options.warmUp, duration: s.options.duration, op: get(set, m.stored, 16),
+		warmUp: s.warmUp, duration: s.duration, op: get(set, m.stored, 16),
 	})
 	return err
 }
@@ -144,11 +143,11 @@ func (s *suite) run(ctx context.Context, l loop) (measurement, error) {
 	if err := ctx.Err(); err != nil {
 		return measurement{}, err
 	}
-	l.addr, l.server, l.timeout = s.server.http, &s.server.process, time.Minute
+	l.addr, l.server = s.server.http, &s.server.process
 	profile := ""
-	if s.options.profiles != "" {
+	if s.profiles != "" {
 		name := strings.NewReplacer(" ", "-", ",", "", ":", "to").Replace(l.name)
-		profile = filepath.Join(s.options.profiles,
+		profile = filepath.Join(s.profiles,
 			fmt.Sprintf("%02d-%s-c%d.pprof", len(s.results), name, l.connections))
 	}
 	m, err := l.runProfiled(ctx, s.server.pprof, profile)

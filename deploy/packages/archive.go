@@ -19,9 +19,12 @@ type entry struct {
 	content []byte
 }
 
-// writeArchive writes the program alone, for systems that use neither .deb nor .rpm.
+// writeArchive writes the program and its notices, for systems that use neither .deb nor .rpm.
 func (r release) writeArchive(p program) error {
-	archive, err := r.tarGzip([]entry{{name: "tiercel", mode: 0o755, content: p.content}})
+	archive, err := r.tarGzip([]entry{
+		{name: "tiercel", mode: 0o755, content: p.content},
+		{name: noticesName, mode: 0o644, content: r.notices},
+	})
 	if err != nil {
 		return err
 	}

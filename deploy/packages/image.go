@@ -23,7 +23,7 @@ const (
 
 // writeImage writes the image tiercel:VERSION in the format of 'docker load'.
 func (r release) writeImage(p program) error {
-	archive, err := r.tarGzip(imageFiles(p))
+	archive, err := r.tarGzip(r.imageFiles(p))
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (r release) writeImage(p program) error {
 	return tarball.WriteToFile(filepath.Join(r.dir, file), tag, image)
 }
 
-func imageFiles(p program) []entry {
+func (r release) imageFiles(p program) []entry {
 	passwd := fmt.Appendf(nil, "tiercel:x:%d:%[1]d::/var/lib/tiercel:/sbin/nologin\n", imageUser)
 	return []entry{
 		{name: "etc/", mode: 0o755},
@@ -62,6 +62,10 @@ func imageFiles(p program) []entry {
 		{name: "usr/", mode: 0o755},
 		{name: "usr/bin/", mode: 0o755},
 		{name: "usr/bin/tiercel", mode: 0o755, content: p.content},
+		{name: "usr/share/", mode: 0o755},
+		{name: "usr/share/doc/", mode: 0o755},
+		{name: "usr/share/doc/tiercel/", mode: 0o755},
+		{name: "usr/share/doc/tiercel/" + noticesName, mode: 0o644, content: r.notices},
 		{name: "var/", mode: 0o755},
 		{name: "var/lib/", mode: 0o755},
 		{name: "var/lib/tiercel/", mode: 0o750, owner: imageUser},

@@ -64,6 +64,7 @@ func (r release) contents(p program, help string) files.Contents {
 		{Source: help + "/zsh", Destination: "/usr/share/zsh/vendor-completions/_tiercel", Packager: "deb"},
 		{Source: help + "/zsh", Destination: "/usr/share/zsh/site-functions/_tiercel", Packager: "rpm"},
 		{Destination: "/usr/share/doc/tiercel", Type: files.TypeDir},
+		{Source: noticesFile, Destination: "/usr/share/doc/tiercel/" + noticesName},
 		{Destination: "/usr/share/doc/tiercel/operations", Type: files.TypeDir},
 		{Source: "../../docs/operations/*.md", Destination: "/usr/share/doc/tiercel/operations/"},
 		{Source: "lintian-overrides", Destination: "/usr/share/lintian/overrides/tiercel", Packager: "deb"},

@@ -12,7 +12,11 @@ import (
 	"time"
 )
 
-const defaultSettings = "../systemd/tiercel.yaml"
+const (
+	defaultSettings = "../systemd/tiercel.yaml"
+	noticesName     = "THIRD_PARTY_NOTICES"
+	noticesFile     = "../../" + noticesName
+)
 
 // release is what the packages of one version have in common.
 type release struct {
@@ -23,6 +27,7 @@ type release struct {
 	time       time.Time // of the commit, and of every packaged file
 	settings   string    // path of the packaged tiercel.yaml
 	gzipLevel  int
+	notices    []byte // content of noticesFile; build reads it
 }
 
 // program is Tiercel, built for one architecture.
@@ -46,6 +51,9 @@ func (r release) build(programs []string) error {
 	}
 	defer os.RemoveAll(help)
 	if err := errors.Join(os.MkdirAll(r.dir, 0o755), r.writeHelp(help)); err != nil {
+		return err
+	}
+	if r.notices, err = os.ReadFile(noticesFile); err != nil {
 		return err
 	}
 	for _, path := range programs {

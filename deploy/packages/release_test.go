@@ -95,6 +95,19 @@ tiercel_1.0.0_linux_arm64.tar.gz: OK
 	run(t, "diff", "-r", dir, tinyRelease(t))
 }
 
+func TestRelease_EveryFormatHasTheThirdPartyNotices(t *testing.T) {
+	const installed = "usr/share/doc/tiercel/" + noticesName
+	dir := tinyRelease(t)
+	for pattern, check := range map[string]string{
+		"*amd64.tar.gz":    `tar -xzOf "$1" ` + noticesName + ` | cmp - "$2"`,
+		"*amd64.deb":       `dpkg-deb --fsys-tarfile "$1" | tar -xO ./` + installed + ` | cmp - "$2"`,
+		"*amd64.image.tar": `tar -xOf "$1" --wildcards '*.tar.gz' | tar -xzO ` + installed + ` | cmp - "$2"`,
+		"*x86_64.rpm":      `rpm -qp --dump "$1" | grep "^/` + installed + ` .* $(sha256sum <"$2" | cut -c-64) "`,
+	} {
+		run(t, "sh", "-c", check, "sh", only(t, dir, pattern), noticesFile)
+	}
+}
+
 func TestRelease_TheProgramIsStripped(t *testing.T) {
 	file, err := elf.Open(built.native)
 	require.NoError(t, err)

@@ -9,8 +9,8 @@ import (
 
 // TestPlantedBugsAreCaught plants every bug of testdata, each in a build of its
 // own. Run one with -run TestPlantedBugsAreCaught/<name>. PLANTED_SHARE=K/N tries the
-// K-th of N shares only (make takes another one each time); of the rest it is
-// checked that they fit the code.
+// K-th of N shares only (make ci takes another one for each commit), and "none" tries
+// none. The rest are only checked to fit the code.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	bugs, err := LoadDir("testdata")
 	require.NoError(t, err)

@@ -11,10 +11,13 @@ import (
 // Share is all of them.
 type Share struct{ part, of uint64 }
 
-// ParseShare reads "K/N", 1 ≤ K ≤ N; empty is all.
+// ParseShare reads "K/N", 1 ≤ K ≤ N; empty is all, and "none" has no bug.
 func ParseShare(text string) (Share, error) {
 	if text == "" {
 		return Share{}, nil
+	}
+	if text == "none" {
+		return Share{part: 1, of: 1}, nil
 	}
 	k, n, _ := strings.Cut(text, "/")
 	part, err1 := strconv.ParseUint(k, 10, 32)

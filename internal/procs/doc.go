@@ -4,5 +4,5 @@
 //
 // It owns the processes it started and ends no other. It is not part of the server.
 //
-// Read first: cluster.go, then load.go.
+// Read first: process.go, cluster.go, then load.go.
 package procs

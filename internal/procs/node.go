@@ -1,17 +1,14 @@
 package procs
 
 import (
-	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -27,10 +24,7 @@ type Node struct {
 	JoinAll bool   // --join names all other nodes
 	Binary  string // program for the next start; empty: the cluster's
 
-	mu    sync.Mutex
-	cmd   *exec.Cmd
-	ready chan struct{} // closed by the ready line
-	done  chan struct{} // closed when the process has ended
+	process atomic.Pointer[Process] // of the newest start
 }
 
 // Number counts the nodes of its cluster from 1.
@@ -60,9 +54,7 @@ func (n *Node) Dir() string { return n.dir }
 
 // Start starts the process on its data directory and its ports.
 func (n *Node) Start() error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.running() {
+	if n.Running() {
 		return fmt.Errorf("%s runs already", n)
 	}
 	if err := os.MkdirAll(n.dir, 0o755); err != nil {
@@ -81,16 +73,9 @@ func (n *Node) Start() error {
 			return err
 		}
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	n.cmd, n.ready, n.done = cmd, make(chan struct{}), make(chan struct{})
-	go n.follow(cmd, out, n.ready, n.done)
-	return nil
+	p, err := Launch(cmd)
+	n.process.Store(p)
+	return err
 }
 
 func (n *Node) args() []string {
@@ -125,62 +110,18 @@ func (n *Node) args() []string {
 	return args
 }
 
-// follow waits for the ready line and for the end.
-func (n *Node) follow(cmd *exec.Cmd, out io.Reader, ready, done chan struct{}) {
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if strings.HasPrefix(lines.Text(), "ready ") {
-			close(ready)
-			break
-		}
-	}
-	_, _ = io.Copy(io.Discard, out)
-	_ = cmd.Wait() // its status is in ProcessState
-	close(done)
-}
-
-func (n *Node) running() bool {
-	if n.cmd == nil {
-		return false
-	}
-	select {
-	case <-n.done:
-		return false
-	default:
-		return true
-	}
-}
-
 // PID is the id of the process of the newest start; 0 before the first one.
-func (n *Node) PID() int {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return 0
-	}
-	return n.cmd.Process.Pid
-}
+func (n *Node) PID() int { return n.process.Load().PID() }
 
-// Running reports whether the process lives.
-func (n *Node) Running() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.running()
-}
+// Running reports whether the process is running.
+func (n *Node) Running() bool { return n.process.Load().Running() }
 
 // WaitReady waits for the ready line of the newest start.
 func (n *Node) WaitReady(within time.Duration) error {
-	n.mu.Lock()
-	ready, done := n.ready, n.done
-	n.mu.Unlock()
-	select {
-	case <-ready:
-		return nil
-	case <-done:
-		return fmt.Errorf("%s ended before it was ready; logs:\n%s", n, n.cluster.Logs(20))
-	case <-time.After(within):
-		return fmt.Errorf("%s was not ready within %v; logs:\n%s", n, within, n.cluster.Logs(20))
+	if _, err := n.process.Load().WaitReady(within); err != nil {
+		return fmt.Errorf("%s %w; logs:\n%s", n, err, n.cluster.Logs(20))
 	}
+	return nil
 }
 
 // Ready asks the node whether it can serve.
@@ -195,64 +136,29 @@ func (n *Node) Ready() bool {
 
 // WaitEnd waits until the process ends by itself and returns its exit status.
 func (n *Node) WaitEnd(within time.Duration) (int, error) {
-	if !n.wait(within) {
+	p := n.process.Load()
+	if !p.wait(within) {
 		return 0, fmt.Errorf("%s still runs after %v", n, within)
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cmd.ProcessState.ExitCode(), nil
-}
-
-// signal signals the process if it is running.
-func (n *Node) signal(s syscall.Signal) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.running() {
-		_ = n.cmd.Process.Signal(s) // it may end at this moment
-	}
+	return p.cmd.ProcessState.ExitCode(), nil
 }
 
 // Kill is kill -9; it returns when the process has ended.
-func (n *Node) Kill() {
-	n.signal(syscall.SIGKILL)
-	n.wait(time.Minute)
-}
+func (n *Node) Kill() { n.process.Load().Kill() }
 
 // Pause is SIGSTOP.
-func (n *Node) Pause() { n.signal(syscall.SIGSTOP) }
+func (n *Node) Pause() { n.process.Load().signal(syscall.SIGSTOP) }
 
 // Hangup is SIGHUP.
-func (n *Node) Hangup() { n.signal(syscall.SIGHUP) }
+func (n *Node) Hangup() { n.process.Load().signal(syscall.SIGHUP) }
 
 // Resume is SIGCONT.
-func (n *Node) Resume() { n.signal(syscall.SIGCONT) }
+func (n *Node) Resume() { n.process.Load().signal(syscall.SIGCONT) }
 
 // Stop is SIGTERM; an error says that the node did not end cleanly in time.
 func (n *Node) Stop(within time.Duration) error {
-	n.signal(syscall.SIGTERM)
-	if !n.wait(within) {
-		n.Kill()
-		return fmt.Errorf("%s did not end within %v after SIGTERM", n, within)
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd != nil && n.cmd.ProcessState.ExitCode() != 0 {
-		return errors.New(n.String() + " ended with " + n.cmd.ProcessState.String())
+	if err := n.process.Load().Stop(within); err != nil {
+		return fmt.Errorf("%s %w", n, err)
 	}
 	return nil
-}
-
-func (n *Node) wait(within time.Duration) bool {
-	n.mu.Lock()
-	done := n.done
-	n.mu.Unlock()
-	if done == nil {
-		return true
-	}
-	select {
-	case <-done:
-		return true
-	case <-time.After(within):
-		return false
-	}
 }

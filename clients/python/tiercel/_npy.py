@@ -6,6 +6,8 @@ import functools
 import io
 from typing import Any, Tuple
 
+from .errors import InvalidArgument
+
 
 def is_array(data: Any) -> bool:
     """Reports whether data is a numpy array or scalar, or a tensor that numpy can read."""
@@ -19,8 +21,6 @@ def parts(array: Any) -> Tuple[bytes, Any]:
     if type(array) is not np.ndarray or not array.flags.c_contiguous:
         array = np.ascontiguousarray(array).reshape(np.shape(array))
     if array.dtype.hasobject:
-        from .errors import InvalidArgument
-
         raise InvalidArgument(
             "an array of Python objects has no portable form; convert it to numbers or fixed-width strings"
         )

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import io
 import tempfile
-from typing import TYPE_CHECKING, Any, Optional
+from typing import Any, Optional
 
+from ._files import Files
 from .types import Receipt
-
-if TYPE_CHECKING:
-    from .client import Client
 
 READ_AHEAD = 256 << 10
 
@@ -17,7 +15,7 @@ READ_AHEAD = 256 << 10
 class _Ranges(io.RawIOBase):
     """A file that is read by range requests, all of the version that was there when it was opened."""
 
-    def __init__(self, client: Client, path: str) -> None:
+    def __init__(self, client: Files, path: str) -> None:
         self.info = client.stat(path)
         self.name = path
         self._client, self._at = client, 0
@@ -56,7 +54,7 @@ class _Ranges(io.RawIOBase):
         return data
 
 
-def reader(client: Client, path: str) -> io.BufferedReader:
+def reader(client: Files, path: str) -> io.BufferedReader:
     return io.BufferedReader(_Ranges(client, path), READ_AHEAD)
 
 
@@ -67,7 +65,7 @@ class FileWriter(io.BufferedIOBase):
     and so does forgetting to close it. After close, `receipt` says what was stored.
     """
 
-    def __init__(self, client: Client, path: str, options: Any) -> None:
+    def __init__(self, client: Files, path: str, options: Any) -> None:
         self.name = path
         self.receipt: Optional[Receipt] = None
         self._client, self._options = client, options

@@ -6,12 +6,11 @@ import math
 from typing import TYPE_CHECKING, Any
 
 from . import _npy
+from ._files import Files
 from .errors import InvalidArgument
 
 if TYPE_CHECKING:
     import numpy as np
-
-    from .client import Client
 
 HEADER_BYTES = 4096
 GAP_BYTES = 64 << 10  # rows nearer than this are read with one request
@@ -24,7 +23,7 @@ class ArrayFile:
     reads all of it. All of it is of the version that was there when it was opened.
     """
 
-    def __init__(self, client: Client, path: str) -> None:
+    def __init__(self, client: Files, path: str) -> None:
         self.path, self._client = path, client
         info = client.stat(path)
         self._etag = info.etag

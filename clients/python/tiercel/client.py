@@ -23,15 +23,14 @@ from . import _body, _download, _gather, _streams
 from ._calls import Calls, Settings
 from ._crc32c import Checksum
 from ._http import parse_servers
+from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
 from .types import FileInfo, Receipt, Tier
 from .upload import Upload, upload_file
+from .writer import Writer
 
 if TYPE_CHECKING:
     import numpy as np
-
-    from .arrays import ArrayFile
-    from .writer import Writer
 
 COPY_BYTES_PER_SECOND = 4 << 20  # the slowest copy on the server that is waited for
 
@@ -194,8 +193,6 @@ class Client:
         progress: Union[bool, Callable[[int], Any]] = False,
     ) -> Writer:
         """Returns a writer for many small files; use it in a `with` block. See Writer."""
-        from .writer import Writer
-
         return Writer(self, prefix, tier=tier, max_inflight=max_inflight, connections=connections, progress=progress)
 
     def delete(self, path: str, *, if_match: Optional[str] = None, missing_ok: bool = False) -> None:
@@ -273,8 +270,6 @@ class Client:
 
     def open_array(self, path: str) -> ArrayFile:
         """Opens a .npy file without reading it: `open_array(path)[1000:1064]` reads only these rows."""
-        from .arrays import ArrayFile
-
         return ArrayFile(self, path)
 
     # Looking

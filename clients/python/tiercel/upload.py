@@ -8,15 +8,12 @@ import hashlib
 import os
 import socket
 import stat
-from typing import TYPE_CHECKING, Any, Dict, Iterator, Mapping, Optional, Tuple, Union
+from typing import Any, Callable, Dict, Iterator, Mapping, Optional, Protocol, Tuple, Union
 
 from ._calls import Calls, SourceError
 from ._crc32c import join
 from .errors import Conflict, NotFound, PreconditionFailed, QuotaExceeded
 from .types import Receipt
-
-if TYPE_CHECKING:
-    from .client import Client
 
 # The first parts of a file have PART_BYTES. Later ones grow, so that 10,000 parts hold the largest file.
 PART_BYTES = 16 << 20
@@ -103,7 +100,18 @@ def _cut(size: int) -> Iterator[Tuple[int, int]]:
         at, count = at + length, count + 1
 
 
-def upload_file(client: Client, path: str, source: Union[str, "os.PathLike[str]"], options: Dict[str, Any]) -> Receipt:
+class _Uploads(Protocol):
+    """The part of Client that upload_file uses."""
+
+    @property
+    def upload(self) -> Callable[..., Upload]: ...
+
+    def abort_upload(self, upload_id: str) -> None: ...
+
+
+def upload_file(
+    client: _Uploads, path: str, source: Union[str, "os.PathLike[str]"], options: Dict[str, Any]
+) -> Receipt:
     key = hashlib.sha256(os.fsencode(socket.gethostname() + "\0" + os.path.abspath(source))).hexdigest()
     with open(source, "rb") as file:
         if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):

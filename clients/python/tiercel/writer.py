@@ -7,16 +7,14 @@ import threading
 import time
 import warnings
 from collections import deque
-from typing import TYPE_CHECKING, Any, Callable, Deque, List, Optional, Set, Tuple, Union
+from typing import Any, Callable, Deque, List, Optional, Set, Tuple, Union
 
 from . import _npy
+from ._files import Files
 from ._post import post
 from ._records import MAX_BYTES, Batch
 from .errors import InvalidArgument, TiercelError, WriteFailed
 from .types import Tier
-
-if TYPE_CHECKING:
-    from .client import Client
 
 BATCH_BYTES = 2 << 20
 BATCH_ITEMS = 1024
@@ -55,7 +53,7 @@ class Writer:
 
     def __init__(
         self,
-        client: Client,
+        client: Files,
         prefix: str = "/",
         *,
         tier: Optional[Tier] = None,

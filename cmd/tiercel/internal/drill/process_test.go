@@ -54,11 +54,7 @@ func build(t *testing.T) string {
 			buildErr = err
 			return
 		}
-		binary = filepath.Join(dir, "tiercel")
-		out, err := exec.Command("go", "build", "-o", binary, "tiercel/cmd/tiercel").CombinedOutput()
-		if err != nil {
-			buildErr = fmt.Errorf("%w: %s", err, out)
-		}
+		binary, buildErr = procs.Build(dir)
 	})
 	require.NoError(t, buildErr)
 	return binary
