@@ -8,7 +8,9 @@
 
 # Every target compiles with the same flags, so that all share one build cache. Tests that run the go command inherit
 # them. Only the race detector needs cgo.
-export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
+# grpcnotrace leaves out gRPC's debug pages, whose templates keep the linker from removing unused methods (8 MB).
+TAGS               := grpcnotrace
+export GOFLAGS     := $(filter-out -trimpath -tags=%,$(shell go env GOFLAGS)) -trimpath -tags=$(TAGS)
 export CGO_ENABLED := 0
 
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
@@ -175,7 +177,7 @@ sim-fresh:
 drill-partitions:
 	@if unshare -n iptables -L >/dev/null 2>&1; then \
 		unshare -n sh -c 'ip link set lo up && \
-			go test -count=1 -timeout 20m -tags partitions -run TestPartition -v $(DRILLS)'; \
+			go test -count=1 -timeout 20m -tags $(TAGS),partitions -run TestPartition -v $(DRILLS)'; \
 	else \
 		echo "partitions: NOT RUN, they need root, unshare, ip and iptables"; \
 	fi
@@ -189,7 +191,7 @@ drill-disks:
 		tests=TestDisk; if ! command -v bindfs >/dev/null 2>&1; then \
 			tests=TestDisk_OneThat; echo "a disk that answers nothing: NOT RUN, it needs bindfs"; fi; \
 		unshare -m sh -c 'mount --make-rprivate / && \
-			go test -count=1 -timeout 20m -tags disks -run '"$${tests}"' -v $(DRILLS)'; \
+			go test -count=1 -timeout 20m -tags $(TAGS),disks -run '"$${tests}"' -v $(DRILLS)'; \
 	else \
 		echo "disks: NOT RUN, they need root, unshare, loop devices and mkfs.ext4"; \
 	fi
@@ -212,7 +214,7 @@ manifests:
 drill-upgrade:
 	@if git cat-file -e $(RELEASED)^{commit} 2>/dev/null; then \
 		DRILL_RELEASED_COMMIT=$(RELEASED) DRILL_VERSION_4_COMMIT=$(VERSION_4) \
-			go test -count=1 -timeout 20m -tags upgrade -run TestUpgrade -v $(DRILLS); \
+			go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS); \
 	else \
 		echo "upgrade: NOT RUN, this clone has no history of $(RELEASED)"; \
 	fi
@@ -224,7 +226,7 @@ monitoring:
 	@if command -v prometheus >/dev/null 2>&1 && command -v promtool >/dev/null 2>&1; then \
 		promtool check rules deploy/monitoring/alerts.yaml && \
 		promtool test rules deploy/monitoring/alerts_test.yaml && \
-		go test -count=1 -timeout 20m -tags monitoring -run TestMonitoring $(DRILLS); \
+		go test -count=1 -timeout 20m -tags $(TAGS),monitoring -run TestMonitoring $(DRILLS); \
 	else \
 		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
 	fi
@@ -284,7 +286,7 @@ s3-conformance:
 	go -C .ci/s3 build -o ../../bin/s3-versity ./versity
 	go -C .ci/s3 build -o ../../bin/s3-minio-functional \
 		"$$(go -C .ci/s3 list -f '{{.Dir}}' github.com/minio/minio-go/v7)/functional_tests.go"
-	go test -count=1 -timeout 60m -tags conformance -run TestConformance -v $(DRILLS)
+	go test -count=1 -timeout 60m -tags $(TAGS),conformance -run TestConformance -v $(DRILLS)
 
 # Packages and container images, in bin/dist. ARCH is amd64, arm64 or both.
 HOST_ARCH   := $(shell go env GOHOSTARCH)

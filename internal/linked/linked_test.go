@@ -43,7 +43,7 @@ func linkedModules(t *testing.T) map[string]module {
 	t.Helper()
 	modules := map[string]module{}
 	for _, arch := range []string{"amd64", "arm64"} {
-		list := exec.Command("go", "list", "-deps", "-f",
+		list := exec.Command("go", "list", "-tags=grpcnotrace", "-deps", "-f",
 			"{{with .Module}}{{if not .Main}}{{.Path}}\t{{.Dir}}\t{{$.Dir}}{{end}}{{end}}", "tiercel/cmd/tiercel")
 		list.Env, list.Stderr = append(os.Environ(), "GOOS=linux", "GOARCH="+arch, "CGO_ENABLED=0"), t.Output()
 		out, err := list.Output()

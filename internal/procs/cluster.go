@@ -58,7 +58,8 @@ type Cluster struct {
 // Build compiles tiercel into dir and returns the path of the binary. It uses the Makefile's flags and cache.
 func Build(dir string) (string, error) {
 	binary := filepath.Join(dir, "tiercel")
-	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-w", "-o", binary, "tiercel/cmd/tiercel")
+	cmd := exec.Command("go", "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-w", "-o", binary,
+		"tiercel/cmd/tiercel")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build tiercel: %w: %s", err, out)
