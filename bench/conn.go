@@ -10,8 +10,6 @@ import (
 	"net/http/httputil"
 	"strconv"
 	"time"
-
-	"github.com/valyala/fasthttp"
 )
 
 // conn is one keep-alive HTTP/1.1 connection with one request under way. The
@@ -24,9 +22,8 @@ type conn struct {
 	header  string        // lines for every request
 	c       net.Conn
 	r       *bufio.Reader
-	out     []byte                  // request head, reused
-	head    fasthttp.ResponseHeader // reused
-	in      bytes.Buffer            // response body, reused
+	out     []byte // request head, reused
+	in      []byte // response body, reused
 }
 
 // readBuffer also bounds a header line, and the body that is sent with its head.
@@ -54,23 +51,28 @@ type answer struct {
 }
 
 // do sends a request and reads the whole answer.
-func (c *conn) do(q request) (a answer, err error) {
-	if c.c == nil {
-		if c.c, err = net.DialTimeout("tcp", c.addr, c.timeout); err != nil {
-			return a, fmt.Errorf("connect to the server: %w", err)
-		}
-		c.r.Reset(c.c)
+func (c *conn) do(q request) (answer, error) {
+	if err := c.connect(); err != nil {
+		return answer{}, err
 	}
-	if err = c.send(q); err == nil {
-		a, err = c.receive(q)
-	}
-	if err != nil {
-		err = fmt.Errorf("%s %s: %w", q.method, q.path, err)
-	}
-	if err != nil || c.head.ConnectionClose() {
+	a, closing, err := c.exchange(q)
+	if err != nil || closing {
 		c.close()
 	}
 	return a, err
+}
+
+func (c *conn) connect() error {
+	if c.c != nil {
+		return nil
+	}
+	dialed, err := net.DialTimeout("tcp", c.addr, c.timeout)
+	if err != nil {
+		return fmt.Errorf("connect to the server: %w", err)
+	}
+	c.c = dialed
+	c.r.Reset(dialed)
+	return nil
 }
 
 func (c *conn) close() {
@@ -81,10 +83,21 @@ func (c *conn) close() {
 	}
 }
 
-func (c *conn) send(q request) error {
+func (c *conn) exchange(q request) (a answer, closing bool, err error) {
 	if err := c.c.SetDeadline(time.Now().Add(c.timeout)); err != nil {
-		return err
+		return a, false, fmt.Errorf("set a deadline: %w", err)
 	}
+	if err := c.send(q); err != nil {
+		return a, false, fmt.Errorf("send %s %s: %w", q.method, q.path, err)
+	}
+	a, closing, err = c.receive(q)
+	if err != nil {
+		return a, closing, fmt.Errorf("answer to %s %s: %w", q.method, q.path, err)
+	}
+	return a, closing, nil
+}
+
+func (c *conn) send(q request) error {
 	size := int64(len(q.body))
 	if q.stream != nil {
 		size = q.size
@@ -119,38 +132,122 @@ func (c *conn) send(q request) error {
 	return err
 }
 
-func (c *conn) receive(q request) (a answer, err error) {
-	c.head.DisableNormalizing() // it would cost processor time
-	if err := c.head.Read(c.r); err != nil {
-		return a, err
-	}
-	a.status = c.head.StatusCode()
-	length := int64(c.head.ContentLength())
-	var body io.Reader = &io.LimitedReader{R: c.r, N: length}
-	switch {
-	case q.method == "HEAD" || a.status == 204 || a.status == 304:
-		return a, nil
-	case length == chunked:
-		body = httputil.NewChunkedReader(c.r)
-	case length < 0:
-		return a, errors.New("the answer declares neither a length nor chunks")
-	}
-	if q.sink != nil && a.status < 300 {
-		a.length, err = io.Copy(q.sink, body)
-	} else {
-		c.in.Reset()
-		c.in.Grow(int(min(max(length, 0), 64<<20)) + bytes.MinRead)
-		a.length, err = c.in.ReadFrom(body)
-		a.body = c.in.Bytes()
-	}
-	switch {
-	case err == nil && length == chunked:
-		err = c.head.ReadTrailer(c.r)
-	case err == nil && a.length != length:
-		err = fmt.Errorf("the body ended after %d of %d bytes: %w", a.length, length, io.ErrUnexpectedEOF)
-	}
-	return a, err
+// head is what the bench needs of a response head.
+type head struct {
+	status  int
+	length  int64 // -1: not declared
+	chunked bool
+	closing bool
 }
 
-// chunked is the content length that fasthttp reports for a chunked body.
-const chunked = -1
+func (c *conn) receive(q request) (a answer, closing bool, err error) {
+	h, err := c.readHead()
+	if err != nil {
+		return a, false, err
+	}
+	a.status = h.status
+	var body io.Reader
+	switch {
+	case q.method == "HEAD" || h.status == 204 || h.status == 304:
+		return a, h.closing, nil
+	case h.chunked:
+		body = httputil.NewChunkedReader(c.r)
+	case h.length >= 0:
+		body = &io.LimitedReader{R: c.r, N: h.length}
+	default:
+		return a, true, errors.New("the answer declares neither a length nor chunks")
+	}
+	if q.sink != nil && h.status < 300 {
+		a.length, err = io.Copy(q.sink, body)
+	} else {
+		c.in, err = readInto(c.in[:0], body)
+		a.body, a.length = c.in, int64(len(c.in))
+	}
+	if err == nil && h.chunked {
+		err = c.readFields(&head{}) // the trailer
+	}
+	if err == nil && h.length >= 0 && !h.chunked && a.length != h.length {
+		err = fmt.Errorf("the body ended after %d of %d bytes: %w", a.length, h.length, io.ErrUnexpectedEOF)
+	}
+	return a, h.closing, err
+}
+
+// readInto reads to the end, growing buf as needed.
+func readInto(buf []byte, r io.Reader) ([]byte, error) {
+	if l, ok := r.(*io.LimitedReader); ok && int64(cap(buf)) < l.N+1 {
+		buf = make([]byte, 0, min(l.N+1, 64<<20))
+	}
+	for {
+		if len(buf) == cap(buf) {
+			buf = append(buf, 0)[:len(buf)]
+		}
+		n, err := r.Read(buf[len(buf):cap(buf)])
+		buf = buf[:len(buf)+n]
+		if err == io.EOF {
+			return buf, nil
+		}
+		if err != nil {
+			return buf, err
+		}
+	}
+}
+
+func (c *conn) readHead() (head, error) {
+	h := head{length: -1}
+	line, err := c.readLine()
+	if err != nil {
+		return h, err
+	}
+	if len(line) < 12 || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
+		return h, fmt.Errorf("not an HTTP/1.1 status line: %q", line)
+	}
+	if h.status, err = strconv.Atoi(string(line[9:12])); err != nil {
+		return h, fmt.Errorf("not a status: %q", line)
+	}
+	err = c.readFields(&h)
+	return h, err
+}
+
+// readFields reads header lines up to the empty one.
+func (c *conn) readFields(h *head) error {
+	for {
+		line, err := c.readLine()
+		if err != nil || len(line) == 0 {
+			return err
+		}
+		if err := h.field(line); err != nil {
+			return err
+		}
+	}
+}
+
+// field notes a header line that says how the body is framed.
+func (h *head) field(line []byte) error {
+	name, value, _ := bytes.Cut(line, []byte(":"))
+	value = bytes.TrimSpace(value)
+	switch {
+	case len(name) == len("Content-Length") && bytes.EqualFold(name, []byte("Content-Length")):
+		n, err := strconv.ParseInt(string(value), 10, 64)
+		if err != nil || n < 0 {
+			return fmt.Errorf("not a length: %q", line)
+		}
+		h.length = n
+	case len(name) == len("Transfer-Encoding") && bytes.EqualFold(name, []byte("Transfer-Encoding")):
+		h.chunked = bytes.EqualFold(value, []byte("chunked"))
+	case len(name) == len("Connection") && bytes.EqualFold(name, []byte("Connection")):
+		h.closing = bytes.EqualFold(value, []byte("close"))
+	}
+	return nil
+}
+
+// readLine returns a line without its end; valid until the next read.
+func (c *conn) readLine() ([]byte, error) {
+	line, err := c.r.ReadSlice('\n')
+	if err != nil {
+		if err == io.EOF && len(line) > 0 {
+			err = io.ErrUnexpectedEOF
+		}
+		return nil, err
+	}
+	return bytes.TrimRight(line, "\r\n"), nil
+}
