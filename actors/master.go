@@ -7,6 +7,7 @@ import (
 	"tiercel/actors/master/archive"
 	"tiercel/actors/master/compaction"
 	"tiercel/actors/master/coordinator"
+	"tiercel/actors/master/link"
 	"tiercel/actors/master/membership"
 	"tiercel/actors/master/quotas"
 	"tiercel/actors/master/repair"
@@ -22,7 +23,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		child := func(at string, p runtime.Producer) master.Child {
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
-		return master.New([]master.Child{
+		children := []master.Child{
 			child(CoordinatorPath, t.coordinator(term, election)),
 			child(MembershipPath, t.membership(term)),
 			child(RepairPath, func() runtime.Actor {
@@ -47,7 +48,11 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 					VolumePath: volumePath, Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
 				})
 			}),
-		})
+		}
+		if drive := t.opt.DriveLink; drive != nil {
+			children = append(children, child(LinkPath, func() runtime.Actor { return link.New(GatewayPath, drive) }))
+		}
+		return master.New(children)
 	}
 }
 

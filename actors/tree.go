@@ -11,6 +11,7 @@ import (
 	"tiercel/actors/catalog"
 	"tiercel/actors/gateway"
 	"tiercel/actors/history"
+	"tiercel/actors/master/link"
 	"tiercel/actors/member"
 	"tiercel/actors/node"
 	"tiercel/actors/raftlog"
@@ -68,6 +69,8 @@ type Options struct {
 	Notices func() []*messages.Warning
 	// Traffic returns the requests that the node has answered since the last call. Nil: the node keeps no history.
 	Traffic func() []*messages.RequestCounts
+	// DriveLink runs a session of a link between clusters. Nil: the node drives no links.
+	DriveLink link.Driver
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// CatalogLoaded passes each loaded state machine to the simulator's checkers.
@@ -89,33 +92,40 @@ func DefaultOptions() Options {
 
 // The paths of the actors, the same on every node.
 const (
-	nodePath    = "node"
-	MemberPath  = nodePath + "/member"
-	LogPath     = nodePath + "/log"
-	CatalogPath = nodePath + "/catalog"
-	WorkerPath  = nodePath + "/worker"
-	GatewayPath = nodePath + "/gateway"
-	HistoryPath = nodePath + "/history"
-	MasterPath  = nodePath + "/master"
+	NodePath    = "node"
+	MemberPath  = NodePath + "/member"
+	LogPath     = NodePath + "/log"
+	CatalogPath = NodePath + "/catalog"
+	WorkerPath  = NodePath + "/worker"
+	GatewayPath = NodePath + "/gateway"
+	HistoryPath = NodePath + "/history"
+	MasterPath  = NodePath + "/master"
 
-	// The master's actors, each in a package of its name below actors/master. Nodes of an older program send to
-	// these paths during an upgrade, so they stay as they were first released.
+	// The master's actors, each in a package of its name below actors/master.
 	CoordinatorPath = MasterPath + "/coordinator"
-	MembershipPath  = MasterPath + "/controller"
-	RepairPath      = MasterPath + "/foreman"
-	CompactionPath  = MasterPath + "/compactor"
-	QuotasPath      = MasterPath + "/bursar"
-	ArchivePath     = MasterPath + "/archivist"
+	MembershipPath  = MasterPath + "/membership"
+	RepairPath      = MasterPath + "/repair"
+	CompactionPath  = MasterPath + "/compaction"
+	QuotasPath      = MasterPath + "/quotas"
+	ArchivePath     = MasterPath + "/archive"
+	LinkPath        = MasterPath + "/link"
 )
+
+// aliases are the paths that nodes before cluster version 7 use. They can go when no upgrade starts from such a node.
+var aliases = map[string]string{
+	MembershipPath: MasterPath + "/controller", RepairPath: MasterPath + "/foreman", QuotasPath: MasterPath + "/bursar",
+	CompactionPath: MasterPath + "/compactor", ArchivePath: MasterPath + "/archivist",
+}
 
 // Start spawns the tree of a node. The runtime's node and incarnation must be
 // those of data.
 func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	t := tree{rt: rt, data: data, opt: opt, boot: 1}
+	rt.Tree().SetAliases(aliases)
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}
-	return rt.SpawnRoot(nodePath, func() runtime.Actor {
+	return rt.SpawnRoot(NodePath, func() runtime.Actor {
 		return node.New(node.Config{
 			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
 			Master: t.master, MemberPath: MemberPath,
@@ -153,7 +163,7 @@ func (o *Options) masterInterval() time.Duration {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Path: MemberPath, NodePath: nodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: LogPath,
+		Path: MemberPath, NodePath: NodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: LogPath,
 		MembershipPath:  MembershipPath,
 		CoordinatorPath: CoordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
@@ -181,7 +191,7 @@ func (t *tree) children() []node.Child {
 			return raftlog.New(raftlog.Config{
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: LogPath, CatalogPath: CatalogPath,
-				OwnerPath: nodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
+				OwnerPath: NodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
 				ReadIndex: data.Lookups.SetReadIndex,
 				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 				MarkLog: data.Dir.MarkLog,

@@ -49,6 +49,7 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/placement/explain": "rwaRWA", "GET /api/v1/storage/tiers": "rwaRWA",
 	"GET /api/v1/storage/quotas": "rwaRWA",
 
+	"GET /api/v1/storage/cluster/actors": "RWA",
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
 	"GET /api/v1/storage/whoami": "rwaRWA",
 

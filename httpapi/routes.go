@@ -69,6 +69,7 @@ func clusterRoutes() []declaration {
 	return []declaration{
 		{"GET", "/cluster/status", request.NeedWatch, admin.Status, nil},
 		{"GET", "/cluster/events?after&limit", request.NeedWatch, admin.ListEvents, nil},
+		{"GET", "/cluster/actors", request.NeedWatch, admin.ListActors, nil},
 		{"GET", "/cluster/history?range", request.NeedWatch, admin.ShowHistory, nil},
 		{"GET", "/cluster/workers", request.NeedWatch, admin.ListWorkers, nil},
 		{"GET", "/cluster/workers/{id}", request.NeedWatch, admin.ShowWorker, nil},

@@ -48,6 +48,10 @@ func TestEvents_AreInWordsAndBadQueriesAreRefused(t *testing.T) {
 	}
 }
 
+func (g *fakeGateway) Actors(_ context.Context, nodes []string) [][]*messages.ActorInfo {
+	return make([][]*messages.ActorInfo, len(nodes))
+}
+
 func TestHistory_CountsRequestsAboutFilesAndNoOthers(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.put("/a", make([]byte, 100_000))

@@ -29,6 +29,7 @@ type Config struct {
 	Gateway     *actor.PID
 	Catalog     *actor.PID
 	History     *actor.PID
+	Root        func(model.NodeID) *actor.PID // the root actor of a node
 	Volumes     *volume.Store
 	Node        string                        // id of this node
 	Worker      func(model.NodeID) *actor.PID // the worker of a node

@@ -74,7 +74,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	switch master := model.NodeID(m.Node); {
 	case m.Cluster.GetClusterVersion() < rules.Version: // older nodes lack this actor
 	case master != ctx.Runtime().Node():
-		ctx.Request(ctx.Runtime().Peer(master, h.cfg.Path), h.kept.Report(traffic))
+		ctx.Request(ctx.Runtime().Master(h.cfg.Path), h.kept.Report(traffic))
 	case step == h.step:
 		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -19,7 +20,7 @@ const noRoomForParts = "the tenant's limit on files in the receiving cluster has
 func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
 	key := l.to.cluster + t.entry.Path
 	if _, busy := l.sending.LoadOrStore(key, true); busy { // another lane sends an older version; this one stays queued
-		l.cfg.Env.Sleep(ctx, retryEvery)
+		l.cfg.Env.Sleep(ctx, time.Second)
 		return nil
 	}
 	defer l.sending.Delete(key)

@@ -2,9 +2,9 @@ package links
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
-	"sync"
 	"time"
 
 	"tiercel/cluster/link"
@@ -56,54 +56,50 @@ type Config struct {
 
 // Service is the part of a node that deals with links. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	driving sync.Map // names of the links that have a session
-	opened  openFiles
+	cfg    Config
+	opened openFiles
 }
 
-// New returns a service. It drives no link before Run is called.
+// New returns a service. The master supervises its sessions (package actors/master/link).
 func New(cfg Config) *Service { return &Service{cfg: cfg} }
 
-// retryEvery is the pause before a link without a session gets a new one.
-const retryEvery = time.Second
-
-// Run drives the links of this cluster whenever this node is its master, until ctx ends.
-func (s *Service) Run(ctx context.Context) {
-	for s.cfg.Env.Sleep(ctx, retryEvery) {
-		page, _ := s.cfg.Cluster.ReadLink(ctx, nil, &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, true)
-		for _, name := range page.GetNames() {
-			if _, running := s.driving.LoadOrStore(name, true); !running {
-				s.cfg.Env.Go(func() {
-					defer s.driving.Delete(name)
-					s.drive(ctx, name)
-				})
-			}
-		}
-	}
+// Drive starts one session of a link, and calls ended after it. The session ends with ctx or with cancel at the latest.
+func (s *Service) Drive(ctx context.Context, name string, ended func(panicked bool)) (cancel func()) {
+	ctx, cancel = context.WithCancel(ctx)
+	s.cfg.Env.Go(func() {
+		err := errPanic // unless drive returns
+		defer func() {
+			cancel()
+			ended(errors.Is(err, errPanic))
+		}()
+		err = s.drive(ctx, name)
+	})
+	return cancel
 }
 
 // drive runs one session of a link, and records why it has ended.
-func (s *Service) drive(ctx context.Context, name string) {
+func (s *Service) drive(ctx context.Context, name string) error {
 	ref := &messages.LinkRef{Name: name}
 	page, err := s.cfg.Cluster.ReadLink(ctx, ref, nil, true)
 	if err != nil || page.Link.Dial == nil {
-		return
+		return err
 	}
 	own, peer, err := s.ends(page.Link)
 	if err == nil {
 		err = (&session{Service: s, ends: [2]*end{own, peer}, row: page.Link}).run(ctx)
 	}
-	if err == nil {
-		return
+	if err == nil || ctx.Err() != nil {
+		return err
 	}
 	page, gone := s.cfg.Cluster.ReadLink(ctx, own.ref, nil, true)
 	if gone != nil || page.Link.Report.Error == reason(err) {
-		return
+		return err
 	}
 	if page.Link.Report.Error == "" {
 		s.cfg.Log.Warn("a link is interrupted; it is tried again every second", "link", name, "error", err)
 	}
 	_ = own.report(ctx, &messages.LinkReport{Error: reason(err)}) // otherwise the age of the report shows it
+	return err
 }
 
 // reason returns the text of an error as it is kept in the catalog.

@@ -181,7 +181,7 @@ func (m *Member) beat(ctx *runtime.Context) {
 			beat.Latency = append(beat.Latency, &messages.PeerLatency{Node: node, Micros: p.latency.Microseconds()})
 		}
 	}
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(m.master.Node), m.cfg.MembershipPath), beat)
+	ctx.Request(ctx.Runtime().Master(m.cfg.MembershipPath), beat)
 }
 
 func (m *Member) ping(ctx *runtime.Context) {
@@ -220,6 +220,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node
 	m.master, m.masterSeenAt, m.noMasterReason = r, ctx.Now(), ""
+	ctx.Runtime().SetMaster(model.NodeID(r.Node))
 	if r.Address != "" {
 		m.recordPeer(ctx, r.Node, r.Address, r.Incarnation, 0)
 	}

@@ -7,6 +7,9 @@ import (
 	"tiercel/messages"
 )
 
+// maxDescribed keeps a list of actors within the size of a message.
+const maxDescribed = 4096
+
 // Child is a part of the node that lives as long as the node.
 type Child struct {
 	Name     string
@@ -51,6 +54,11 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		n.onLeadership(ctx, m)
 	case *messages.MasterReady: // from the log: the reason why there is no master
 		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), m)
+	case *messages.DescribeActors:
+		running := ctx.Runtime().Tree().Describe()
+		ctx.Reply(&messages.DescribeActorsReply{
+			Header: messages.ReplyHeader(m.Header), Actors: running[:min(len(running), maxDescribed)],
+		})
 	case *actor.Terminated:
 		n.onTerminated(ctx, m)
 	case *actor.Stopping:

@@ -114,11 +114,14 @@ func (c *Context) After(d time.Duration, msg any) Timer {
 // Offload runs work, which may block on the disk, outside the mailbox. Its result, even nil, arrives here as a message.
 // Offloaded functions may run in any order, and must not touch the actor's fields. A panic in work fails the actor. If
 // the actor restarts, work continues but its result is dropped.
-func (c *Context) Offload(work func() any) {
+func (c *Context) Offload(work func() any) { c.shell.host.Offload(work, c.Callback()) }
+
+// Callback returns a function with which code outside of actors delivers a result to this actor, as Offload does.
+func (c *Context) Callback() func(result any, failure *WorkPanic) {
 	host, self, shell := c.shell.host, c.Self(), c.shell
-	host.Offload(work, func(result any, failure *WorkPanic) {
+	return func(result any, failure *WorkPanic) {
 		host.System().Root.Send(self, &offloaded{shell: shell, result: result, failure: failure})
-	})
+	}
 }
 
 // Now is the node's clock, to measure how long something takes.

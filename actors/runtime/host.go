@@ -26,8 +26,10 @@ type Host interface {
 	// SendBulk sends to an actor of another node on the bulk lane; sender may be nil. It never blocks; a message that
 	// does not fit into the lane's queue is lost and counted.
 	SendBulk(to, sender *actor.PID, msg proto.Message)
-	// PropsOptions are the dispatcher and the mailbox of every actor.
-	PropsOptions() []actor.PropsOption
+	// Dispatcher runs all actors.
+	Dispatcher() actor.Dispatcher
+	// NewMailbox makes the mailbox of one actor.
+	NewMailbox() actor.Mailbox
 	// Admit reports whether a message of this incarnation of a node may still be delivered. It returns false once a
 	// later incarnation has been seen.
 	Admit(origin model.NodeID, incarnation uint64) bool

@@ -56,6 +56,12 @@ type Runtime interface {
 	Address() string
 	// SetPeer records a node's address. It ignores a place that is older than the known one, so any actor may call it.
 	SetPeer(node model.NodeID, place Place)
+	// Master is Peer for the node that SetMaster has named last.
+	Master(path string) *actor.PID
+	// SetMaster records the node that has announced itself as the leader of the log.
+	SetMaster(node model.NodeID)
+	// Tree lists the running actors.
+	Tree() *Tree
 	// PeerAt returns the PID of an actor on the node at address, whichever node that is. A node uses it to join, or to
 	// find peers that have moved.
 	PeerAt(address, path string) *actor.PID

@@ -16,6 +16,7 @@ type Shell struct {
 	host     Host
 	tracer   Tracer // nil: off
 	producer Producer
+	mailbox  actor.Mailbox
 	actor    Actor
 	ctx      Context
 	children map[string]*supervised // by path; looked up, never ranged over
@@ -23,11 +24,14 @@ type Shell struct {
 	stopping bool                   // Stopping has been delivered
 }
 
-// props are protoactor's instructions to make and restart an actor.
+// props are protoactor's instructions to make and restart one actor.
 func props(host Host, p Producer, more ...actor.PropsOption) *actor.Props {
+	mailbox := host.NewMailbox()
 	made := actor.PropsFromProducer(func() actor.Actor {
-		return &Shell{host: host, tracer: host.Tracer(), producer: p, children: make(map[string]*supervised)}
-	}, host.PropsOptions()...)
+		return &Shell{
+			host: host, tracer: host.Tracer(), producer: p, mailbox: mailbox, children: make(map[string]*supervised),
+		}
+	}, actor.WithDispatcher(host.Dispatcher()), actor.WithMailbox(func() actor.Mailbox { return mailbox }))
 	return made.Configure(more...)
 }
 
@@ -53,11 +57,13 @@ func (s *Shell) Receive(inner actor.Context) {
 			s.host.Counters().misdirectedFrom.Store(new(from.Address))
 		}
 	case *actor.Started:
+		s.host.Tree().started(s.host.System(), inner.Self(), s.mailbox)
 		s.actor = s.producer()
 		s.actor.Receive(&s.ctx, m)
 	case *actor.Restarting:
 		s.onRestarting(m)
 	case *actor.Stopping, *actor.Stopped:
+		s.host.Tree().stopped(s.host.System(), inner.Self())
 		s.ending, s.stopping = true, true
 		s.deliver(m)
 	case *actor.Terminated:

@@ -3,11 +3,11 @@ package simtest
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 )
@@ -134,19 +134,26 @@ func (s *story) fillDisk() {
 	s.world.At(s.duration(50*time.Millisecond, 2*time.Second), func() { h.node.FS().SetCapacity(0) })
 }
 
-// actorPaths lists the actors that failActor may crash. Their supervisors restart them.
-var actorPaths = []string{
-	actors.LogPath, actors.CatalogPath, actors.WorkerPath, actors.GatewayPath, actors.MemberPath,
-	actors.CoordinatorPath, actors.MembershipPath, actors.CompactionPath, actors.QuotasPath, actors.MasterPath,
-}
+// instance matches the part of a path that differs between actors of one kind.
+var instance = regexp.MustCompile(`[^/]*[0-9][^/]*$`)
 
+// failActor crashes a running actor. Each kind of actor is equally likely, however many there are of it.
 func (s *story) failActor() {
-	h, path := s.anyHost(), actorPaths[s.world.Rand().IntN(len(actorPaths))]
-	if strings.HasPrefix(path, actors.MasterPath) {
+	h := s.anyHost()
+	if s.world.Rand().IntN(2) == 0 {
 		h = s.masterOrAny()
 	}
-	if h.node.Up() {
-		h.node.Fail(path)
+	var kinds []string
+	paths := make(map[string][]string)
+	for _, path := range h.node.Actors() {
+		kind := instance.ReplaceAllString(path, "")
+		if paths[kind] = append(paths[kind], path); len(paths[kind]) == 1 {
+			kinds = append(kinds, kind)
+		}
+	}
+	if len(kinds) > 0 && h.node.Up() {
+		of := paths[kinds[s.world.Rand().IntN(len(kinds))]]
+		h.node.Fail(of[s.world.Rand().IntN(len(of))])
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors"
+	"tiercel/actors/master/link"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	rules "tiercel/cluster/catalog"
@@ -24,6 +25,8 @@ import (
 
 // host is one node of the story: a machine, and the state of its latest process.
 type host struct {
+	driveLink link.Driver // set by story.booted
+
 	story   *story
 	name    model.NodeID
 	node    *sim.Node
@@ -104,6 +107,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	}
 	if h.story.params.History {
 		opt.Traffic = func() []*messages.RequestCounts { return []*messages.RequestCounts{{Durations: []uint64{1}}} }
+	}
+	if h.story.booted != nil {
+		opt.DriveLink = func(name string, ended func(bool)) func() { return h.driveLink(name, ended) }
 	}
 	opt.UploadIdle = 5 * time.Second
 	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }

@@ -118,7 +118,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 		Dial: func(*messages.LinkDial) (links.Site, error) { return n.callPeer, nil },
 	})
 	s.nodes[h] = n
-	c.Go(func() { n.links.Run(n.ctx) })
+	h.driveLink = func(name string, ended func(bool)) func() { return n.links.Drive(n.ctx, name, ended) }
 	return n, nil
 }
 

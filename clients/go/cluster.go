@@ -14,6 +14,11 @@ func (c *Client) Status(ctx context.Context) (api.ClusterStatus, error) {
 	return get[api.ClusterStatus](ctx, c, "status", "/cluster/status", nil)
 }
 
+// Actors returns the running actors of all reachable nodes.
+func (c *Client) Actors(ctx context.Context) (api.Actors, error) {
+	return get[api.Actors](ctx, c, "actors", "/cluster/actors", nil)
+}
+
 // History returns the main figures of the cluster over the last "hour" or "day".
 func (c *Client) History(ctx context.Context, span string) (api.History, error) {
 	return get[api.History](ctx, c, "history", "/cluster/history", given("range", span))

@@ -66,7 +66,7 @@ func (a *app) addVerbs(root *command) {
 		a.relocateCommand(true), a.versioningCommand(), a.rollbackCommand(), a.lockCommand(),
 		a.lifecycleCommand(), a.uploadsCommand())
 	group("Watch the cluster", a.statusCommand(), a.workersCommand(), a.masterCommand(), a.jobsCommand(),
-		a.eventsCommand(), a.replicationCommand(), a.explainCommand())
+		a.eventsCommand(), a.replicationCommand(), a.explainCommand(), a.actorsCommand())
 	group("Change the cluster", append(a.startCommands(), a.configCommand(), a.tierCommand(), a.quotaCommand(),
 		a.linkCommand(), a.licenseCommand())...)
 	group("Control access", a.tokenCommand(), a.keyCommand(), a.certsCommand(), a.auditCommand(), a.whoamiCommand())

@@ -68,6 +68,16 @@ func (c *counter) flush(ctx *runtime.Context) {
 	})
 }
 
+// stored returns the sum on disk, or 0 if there is none.
+func stored(disk vfs.FS) uint64 {
+	var b [8]byte
+	if file, err := disk.OpenReadOnly("sum"); err == nil {
+		_, _ = file.ReadAt(b[:], 0)
+		_ = file.Close()
+	}
+	return binary.LittleEndian.Uint64(b[:])
+}
+
 // boot runs at the first start and after every crash, on what the disk kept.
 func boot(rt runtime.Runtime) error {
 	file, err := rt.FS().Open("sum")
@@ -79,12 +89,7 @@ func boot(rt runtime.Runtime) error {
 	if err != nil {
 		return err
 	}
-	c := &counter{file: file}
-	var b [8]byte
-	if n, _ := file.ReadAt(b[:], 0); n == 8 {
-		c.sum = binary.LittleEndian.Uint64(b[:])
-	}
-	_, err = rt.SpawnRoot("counter", func() runtime.Actor { return c })
+	_, err = rt.SpawnRoot("counter", func() runtime.Actor { return &counter{file: file, sum: stored(rt.FS())} })
 	return err
 }
 
@@ -126,15 +131,7 @@ func main() {
 	node.Restart()
 	world.Run(time.Second)
 
-	file, err := node.FS().OpenReadOnly("sum")
-	if err != nil {
-		log.Fatal(err)
-	}
-	var b [8]byte
-	if _, err := file.ReadAt(b[:], 0); err != nil {
-		log.Fatal(err)
-	}
-	sum := binary.LittleEndian.Uint64(b[:])
+	sum := stored(node.FS())
 	fmt.Printf("seed %d: %d answered, %d counted, trace %016x\n", *seed, answered, sum, world.TraceHash())
 	if sum < uint64(answered) {
 		log.Fatal("an answered count was lost")

@@ -63,6 +63,8 @@ type Gateway interface {
 	Events(ctx context.Context, q *messages.EventQuery) (page *messages.EventPage, unchecked bool, err error)
 	// History returns this node's copy of the cluster's history.
 	History(ctx context.Context) (*messages.HistoryPoints, error)
+	// Actors returns the running actors of each node, or nil for one that does not respond.
+	Actors(ctx context.Context, nodes []string) [][]*messages.ActorInfo
 	// Ready reports whether requests can be served, and if not, why.
 	Ready() (ok bool, reason string)
 }

@@ -44,7 +44,7 @@ func (n *Node) link(address string) *link {
 
 // Connected reports whether this node has a connection to another node now.
 func (n *Node) Connected(node model.NodeID) bool {
-	l, ok := n.links.Load((*n.peers.Load())[node].Address)
+	l, ok := n.links.Load(n.AddressOf(node))
 	return ok && l.(*link).up.Load()
 }
 

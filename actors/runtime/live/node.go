@@ -2,7 +2,6 @@ package live
 
 import (
 	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"os"
 	goruntime "runtime"
@@ -21,6 +20,8 @@ import (
 
 // Node is a running node. It implements runtime.Runtime.
 type Node struct {
+	*runtime.Directory
+	tree         runtime.Tree
 	config       Config
 	log          *slog.Logger
 	system       *actor.ActorSystem
@@ -35,9 +36,8 @@ type Node struct {
 	incarnations sync.Map // model.NodeID to *atomic.Uint64: the highest incarnation
 
 	remote     *remote.Remote // nil: no network
-	peers      atomic.Pointer[map[model.NodeID]runtime.Place]
-	links      sync.Map // address to *link
-	queueLimit int64    // bytes that may wait for one peer
+	links      sync.Map       // address to *link
+	queueLimit int64          // bytes that may wait for one peer
 	watches    watches
 	bulks      bulks
 	silent     atomic.Bool // nothing is sent any more
@@ -66,7 +66,6 @@ func New(config Config) (*Node, error) {
 	if config.Tracer != nil {
 		n.tracer = spans.New(config.Tracer)
 	}
-	n.peers.Store(&map[model.NodeID]runtime.Place{})
 	n.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger {
 		return slog.New(runtime.Demoted(n.log.Handler()))
 	}))
@@ -76,7 +75,7 @@ func New(config Config) (*Node, error) {
 	n.system.ProcessRegistry.SequenceID = config.Incarnation << 32
 	n.edge = newEdge(n)
 	runtime.TakeOver(n.system, &n.counters, n.edge.onDeadLetter)
-	n.root = runtime.NewRoot(n)
+	n.root, n.Directory = runtime.NewRoot(n), runtime.NewDirectory(config.Node, n.system, &n.tree)
 	// This resolver comes first and handles every address, so remote's own resolver is never used.
 	n.system.ProcessRegistry.RegisterAddressResolver(n.resolve)
 	if config.RPC != "" {
@@ -122,36 +121,12 @@ func (n *Node) Local(path string) *actor.PID { return n.system.NewLocalPID(path)
 // has no network.
 func (n *Node) Address() string { return n.system.Address() }
 
-// SetPeer implements runtime.Runtime.
-func (n *Node) SetPeer(node model.NodeID, place runtime.Place) {
-	for {
-		old := n.peers.Load()
-		if !place.Replaces((*old)[node]) {
-			return
-		}
-		book := maps.Clone(*old)
-		book[node] = place
-		if n.peers.CompareAndSwap(old, &book) {
-			return
-		}
-	}
-}
-
 // PeerAt implements runtime.Runtime.
 func (n *Node) PeerAt(address, path string) *actor.PID {
 	if address == n.Address() {
 		return n.Local(path)
 	}
 	return actor.NewPID(address, path)
-}
-
-// Peer implements runtime.Runtime by the address book. Messages to the PID of an unknown node are lost, so call Peer
-// again for each send.
-func (n *Node) Peer(node model.NodeID, path string) *actor.PID {
-	if node == n.config.Node {
-		return n.Local(path)
-	}
-	return runtime.PeerPID(node, (*n.peers.Load())[node].Address, path)
 }
 
 // Halt implements runtime.Runtime: nothing more is sent, the reason is logged, and the process ends. It never returns:
@@ -191,10 +166,14 @@ func (n *Node) Tracer() runtime.Tracer { return n.tracer }
 // MasterTerm returns the term in which this node is the master, or 0.
 func (n *Node) MasterTerm() uint64 { return n.term.Load() }
 
-// PropsOptions implements runtime.Host.
-func (n *Node) PropsOptions() []actor.PropsOption {
-	return []actor.PropsOption{actor.WithMailbox(newMailbox), actor.WithDispatcher(&n.dispatch)}
-}
+// Tree implements runtime.Runtime.
+func (n *Node) Tree() *runtime.Tree { return &n.tree }
+
+// Dispatcher implements runtime.Host.
+func (n *Node) Dispatcher() actor.Dispatcher { return &n.dispatch }
+
+// NewMailbox implements runtime.Host.
+func (*Node) NewMailbox() actor.Mailbox { return newMailbox() }
 
 // StartTimer implements runtime.Host.
 func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
@@ -204,7 +183,7 @@ func (n *Node) StartTimer(d time.Duration, fire func()) (cancel func()) {
 
 // Admit implements runtime.Host.
 func (n *Node) Admit(origin model.NodeID, incarnation uint64) bool {
-	if address := (*n.peers.Load())[origin].Address; address != "" {
+	if address := n.AddressOf(origin); address != "" {
 		n.isBack(address)
 	}
 	v, ok := n.incarnations.Load(origin)

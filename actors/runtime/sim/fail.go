@@ -10,3 +10,13 @@ func (n *Node) Fail(path string) {
 		n.proc.system.Root.Send(n.proc.Local(path), failNow{})
 	}
 }
+
+// Actors returns the paths of the running actors in byte order, or nil while the node is down.
+func (n *Node) Actors() (paths []string) {
+	if n.proc != nil {
+		for _, a := range n.proc.Tree().Describe() {
+			paths = append(paths, a.Path)
+		}
+	}
+	return paths
+}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,8 @@ import (
 // process is one incarnation of a node: its actor system and what it knows of
 // its peers. It implements runtime.Host.
 type process struct {
+	*runtime.Directory
+	tree         runtime.Tree
 	world        *World
 	node         *Node
 	incarnation  uint64
@@ -23,11 +26,9 @@ type process struct {
 	log          *slog.Logger
 	system       *actor.ActorSystem
 	root         *runtime.Root
-	options      []actor.PropsOption
 	counters     runtime.Counters
 	incarnations map[model.NodeID]uint64 // highest incarnation
 	watches      map[string][]watch      // by address
-	peers        map[model.NodeID]runtime.Place
 }
 
 var _ runtime.Host = (*process)(nil)
@@ -38,15 +39,10 @@ func newProcess(n *Node) *process {
 		log:          n.world.options.Log.With(slog.String("node", string(n.id))),
 		incarnations: make(map[model.NodeID]uint64),
 		watches:      make(map[string][]watch),
-		peers:        make(map[model.NodeID]runtime.Place),
 	}
 	p.system = newSystem(n.address, n.incarnation, p.resolve)
 	runtime.TakeOver(p.system, &p.counters, nil)
-	p.root = runtime.NewRoot(p)
-	p.options = []actor.PropsOption{
-		actor.WithDispatcher(p),
-		actor.WithMailbox(func() actor.Mailbox { return &mailbox{proc: p} }),
-	}
+	p.root, p.Directory = runtime.NewRoot(p), runtime.NewDirectory(n.identity, p.system, &p.tree)
 	return p
 }
 
@@ -76,30 +72,19 @@ func (p *process) SpawnRoot(name string, producer runtime.Producer) (*actor.PID,
 // Local implements runtime.Runtime.
 func (p *process) Local(path string) *actor.PID { return p.system.NewLocalPID(path) }
 
-// Peer implements runtime.Runtime. Clients always know the current address. Other nodes use the address from SetPeer,
-// or the node's id if they have none.
+// Peer implements runtime.Runtime. Clients always know the current address. Other nodes look it up, and use the node's
+// id if they have none.
 func (p *process) Peer(node model.NodeID, path string) *actor.PID {
-	if node == p.node.identity {
-		return p.Local(path)
-	}
+	pid := p.Directory.Peer(node, path)
 	if n := p.world.byID[node]; p.node.client && n != nil {
-		return runtime.PeerPID(node, n.address, path)
+		pid.Address = n.address
 	}
-	if place, known := p.peers[node]; known {
-		return runtime.PeerPID(node, place.Address, path)
-	}
-	return runtime.PeerPID(node, string(node), path)
+	pid.Address = cmp.Or(pid.Address, string(node))
+	return pid
 }
 
 // Address implements runtime.Runtime.
 func (p *process) Address() string { return p.system.Address() }
-
-// SetPeer implements runtime.Runtime.
-func (p *process) SetPeer(node model.NodeID, place runtime.Place) {
-	if place.Replaces(p.peers[node]) {
-		p.peers[node] = place
-	}
-}
 
 // PeerAt implements runtime.Runtime.
 func (p *process) PeerAt(address, path string) *actor.PID { return actor.NewPID(address, path) }
@@ -134,8 +119,14 @@ func (p *process) Meters() *runtime.Meters { return unread }
 // Tracer implements runtime.Host.
 func (p *process) Tracer() runtime.Tracer { return nil }
 
-// PropsOptions implements runtime.Host.
-func (p *process) PropsOptions() []actor.PropsOption { return p.options }
+// Tree implements runtime.Runtime.
+func (p *process) Tree() *runtime.Tree { return &p.tree }
+
+// Dispatcher implements runtime.Host.
+func (p *process) Dispatcher() actor.Dispatcher { return p }
+
+// NewMailbox implements runtime.Host.
+func (p *process) NewMailbox() actor.Mailbox { return &mailbox{proc: p} }
 
 // StartTimer implements runtime.Host on the node's clock.
 func (p *process) StartTimer(d time.Duration, fire func()) (cancel func()) {

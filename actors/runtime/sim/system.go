@@ -7,6 +7,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/asynkron/protoactor-go/eventstream"
+	"github.com/asynkron/protoactor-go/extensions"
 	cmap "github.com/orcaman/concurrent-map"
 )
 
@@ -34,6 +35,7 @@ func newSystem(address string, incarnation uint64, resolve actor.AddressResolver
 	system.Root = actor.NewRootContext(&system, actor.EmptyMessageHeader)
 	system.Guardians = actor.NewGuardians(&system)
 	system.EventStream = eventstream.NewEventStream()
+	system.Extensions = extensions.NewExtensions()
 	system.DeadLetter = actor.NewDeadLetter(&system)
 	return &system
 }

@@ -20,27 +20,35 @@ type nodeLinks struct {
 	*links.Service
 	client *edge.Client
 	env    *linkEnv
+
+	starting sync.Mutex // no session starts after stop
+	ctx      context.Context
+	cancel   func()
 }
 
 func (s *serving) newLinks() *nodeLinks {
-	env := &linkEnv{log: s.log}
-	return &nodeLinks{
-		links.New(links.Config{Cluster: s.client, Env: env, Dial: s.secrets.peers.Dial, Log: s.log}), s.client, env,
-	}
+	l := &nodeLinks{client: s.client, env: &linkEnv{log: s.log}}
+	l.Service = links.New(links.Config{Cluster: s.client, Env: l.env, Dial: s.secrets.peers.Dial, Log: s.log})
+	l.ctx, l.cancel = context.WithCancel(context.Background())
+	return l
 }
 
-// start drives the links in the background. stop returns when they no longer use the node.
-func (l *nodeLinks) start(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	l.env.Go(func() {
-		for ctx.Err() == nil { // again after a panic
-			l.env.Go(func() { l.Run(ctx) })()
-		}
-	})
-	return func() {
-		cancel()
-		l.env.running.Wait()
+// drive implements link.Driver.
+func (l *nodeLinks) drive(name string, ended func(panicked bool)) (cancel func()) {
+	l.starting.Lock()
+	defer l.starting.Unlock()
+	if l.ctx.Err() != nil {
+		return func() {}
 	}
+	return l.Drive(l.ctx, name, ended)
+}
+
+// stop returns when the links no longer use the node.
+func (l *nodeLinks) stop() {
+	l.starting.Lock()
+	l.cancel()
+	l.starting.Unlock()
+	l.env.running.Wait()
 }
 
 // Plan implements httpapi.Links.

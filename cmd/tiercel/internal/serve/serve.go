@@ -73,7 +73,6 @@ func Run(ctx context.Context, cfg config.Server, log *slog.Logger, stdout io.Wri
 		go s.offerLicense(ctx)
 		go s.redo(ctx)
 		go s.moveDueFiles(ctx)
-		s.stopLinks = s.links.start(ctx)
 	case err := <-s.halted:
 		return &haltedError{s.licence.explainRefusal(err, s.cfg.License, time.Now()), s.samePorts()}
 	case err := <-failed:
@@ -131,7 +130,6 @@ type serving struct {
 	secretsRead chan struct{}
 	notices     atomic.Pointer[[]string] // what operators should know about this node
 	links       *nodeLinks
-	stopLinks   func()       // nil before they are started
 	tracer      trace.Tracer // nil: off
 	closeTraces func()
 }
@@ -190,6 +188,7 @@ func (s *serving) open(ctx context.Context) error {
 	s.client = edge.New(edge.Config{
 		Asker: s.node.Edge(), Gateway: s.node.Local(actors.GatewayPath), Volumes: s.data.Volumes,
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
+		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.NodePath) },
 		Catalog: actors.Catalog(s.node), History: s.node.Local(actors.HistoryPath),
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
@@ -211,6 +210,7 @@ func (s *serving) open(ctx context.Context) error {
 
 func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
+	opt.DriveLink = s.links.drive
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
@@ -259,8 +259,8 @@ func (s *serving) close() error {
 		defer cancel()
 		errs = append(errs, s.http.Shutdown(ctx))
 	}
-	if s.stopLinks != nil {
-		s.stopLinks()
+	if s.links != nil {
+		s.links.stop()
 	}
 	if s.listener != nil {
 		_ = s.listener.Close() // closed already when HTTP was served
