@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors"
 	"tiercel/messages"
 )
 
@@ -161,7 +162,7 @@ func TestStory_WritesToOnePathTakeEffectInTheOrderTheyCame(t *testing.T) {
 }
 
 func TestStory_AnyActorMayFailAndNothingAcknowledgedIsLost(t *testing.T) {
-	for seed, path := range actorPaths {
+	for seed, path := range newProbe(t, 10).host.node.Actors() {
 		t.Run(path, func(t *testing.T) {
 			p := newProbe(t, uint64(10+seed))
 			for round := range 4 {
@@ -169,6 +170,9 @@ func TestStory_AnyActorMayFailAndNothingAcknowledgedIsLost(t *testing.T) {
 				require.Nil(t, p.put("/models/a", value, nil).Error)
 				p.host.node.Fail(path)
 				p.story.world.Run(time.Duration(round) * 20 * time.Millisecond)
+				if path == actors.NodePath { // its children lose their mailboxes, and the probe does not retry
+					p.story.world.Run(time.Second)
+				}
 				assert.Equal(t, value, p.value("/models/a"))
 			}
 			require.Nil(t, p.put("/sessions/after", "after", nil).Error)

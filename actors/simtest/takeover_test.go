@@ -232,7 +232,7 @@ func TestTakeOver_RefusesWhatCannotBeTakenOver(t *testing.T) {
 func TestStory_TheStandbyIsFedAgainAfterAnActorOfTheMasterFailed(t *testing.T) {
 	// Seed 2026140100: a lone voter's log that was restarted knew no address of the
 	// standby, and a learner does not speak first.
-	for i, path := range actorPaths {
+	for i, path := range newClusterProbe(t, 780, 2).story.master().node.Actors() {
 		p := newClusterProbe(t, 780+uint64(i), 2)
 		p.host = p.story.master()
 		require.Nil(t, p.put("/models/a", "before", nil).Error, path)
