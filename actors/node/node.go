@@ -35,8 +35,6 @@ type Node struct {
 	ending   bool               // the running tree was told to stop
 	wanted   uint64             // term of the tree that should run, 0: none
 	election *messages.Election // by which that term was won
-	// stopping is set while the node shuts down, so that no new master tree is started.
-	stopping bool
 }
 
 // New makes the actor.
@@ -61,14 +59,12 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		})
 	case *actor.Terminated:
 		n.onTerminated(ctx, m)
-	case *actor.Stopping:
-		n.stopping = true
 	}
 }
 
 // onAdmitted starts the other children. It ignores the repeated Admitted of a restarted member actor.
 func (n *Node) onAdmitted(ctx *runtime.Context) {
-	if n.admitted || n.stopping {
+	if n.admitted {
 		return
 	}
 	n.admitted = true
@@ -103,7 +99,6 @@ func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 // reconcileMaster stops a master tree of the wrong term, and starts the wanted one once none is running.
 func (n *Node) reconcileMaster(ctx *runtime.Context) {
 	switch {
-	case n.stopping:
 	case n.master == nil && n.wanted != 0:
 		n.term = n.wanted
 		n.master = ctx.Spawn("master", n.cfg.Master(n.term, n.election))

@@ -70,8 +70,12 @@ func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
 }
 
 // Spawn starts a child under the path of this actor plus "/" plus name. It is supervised as opts say. It panics if the
-// name is taken. A stopped child keeps its name until its *actor.Terminated arrives here.
+// name is taken. A stopped child keeps its name until its *actor.Terminated arrives here. An actor that is stopping or
+// restarting starts nothing, because protoactor would wait for that child for ever.
 func (c *Context) Spawn(name string, p Producer, opts ...SpawnOption) *actor.PID {
+	if c.shell.ending {
+		return c.shell.host.Local(c.Self().Id + "/" + name)
+	}
 	policy := newPolicy(opts)
 	pid, err := c.inner.SpawnNamed(props(c.shell.host, p), name)
 	if err != nil {
