@@ -7,6 +7,9 @@ import (
 	"tiercel/messages"
 )
 
+// maxDescribed keeps a list of actors within the size of a message.
+const maxDescribed = 4096
+
 // Child is a part of the node that lives as long as the node.
 type Child struct {
 	Name     string
@@ -32,8 +35,6 @@ type Node struct {
 	ending   bool               // the running tree was told to stop
 	wanted   uint64             // term of the tree that should run, 0: none
 	election *messages.Election // by which that term was won
-	// stopping is set while the node shuts down, so that no new master tree is started.
-	stopping bool
 }
 
 // New makes the actor.
@@ -51,16 +52,19 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 		n.onLeadership(ctx, m)
 	case *messages.MasterReady: // from the log: the reason why there is no master
 		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), m)
+	case *messages.DescribeActors:
+		running := ctx.Runtime().Tree().Describe()
+		ctx.Reply(&messages.DescribeActorsReply{
+			Header: messages.ReplyHeader(m.Header), Actors: running[:min(len(running), maxDescribed)],
+		})
 	case *actor.Terminated:
 		n.onTerminated(ctx, m)
-	case *actor.Stopping:
-		n.stopping = true
 	}
 }
 
 // onAdmitted starts the other children. It ignores the repeated Admitted of a restarted member actor.
 func (n *Node) onAdmitted(ctx *runtime.Context) {
-	if n.admitted || n.stopping {
+	if n.admitted {
 		return
 	}
 	n.admitted = true
@@ -95,7 +99,6 @@ func (n *Node) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 // reconcileMaster stops a master tree of the wrong term, and starts the wanted one once none is running.
 func (n *Node) reconcileMaster(ctx *runtime.Context) {
 	switch {
-	case n.stopping:
 	case n.master == nil && n.wanted != 0:
 		n.term = n.wanted
 		n.master = ctx.Spawn("master", n.cfg.Master(n.term, n.election))

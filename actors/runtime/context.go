@@ -70,8 +70,12 @@ func (c *Context) bulk(to, sender *actor.PID, msg proto.Message) {
 }
 
 // Spawn starts a child under the path of this actor plus "/" plus name. It is supervised as opts say. It panics if the
-// name is taken. A stopped child keeps its name until its *actor.Terminated arrives here.
+// name is taken. A stopped child keeps its name until its *actor.Terminated arrives here. An actor that is stopping or
+// restarting starts nothing, because protoactor would wait for that child for ever.
 func (c *Context) Spawn(name string, p Producer, opts ...SpawnOption) *actor.PID {
+	if c.shell.ending {
+		return c.shell.host.Local(c.Self().Id + "/" + name)
+	}
 	policy := newPolicy(opts)
 	pid, err := c.inner.SpawnNamed(props(c.shell.host, p), name)
 	if err != nil {
@@ -114,11 +118,14 @@ func (c *Context) After(d time.Duration, msg any) Timer {
 // Offload runs work, which may block on the disk, outside the mailbox. Its result, even nil, arrives here as a message.
 // Offloaded functions may run in any order, and must not touch the actor's fields. A panic in work fails the actor. If
 // the actor restarts, work continues but its result is dropped.
-func (c *Context) Offload(work func() any) {
+func (c *Context) Offload(work func() any) { c.shell.host.Offload(work, c.Callback()) }
+
+// Callback returns a function with which code outside of actors delivers a result to this actor, as Offload does.
+func (c *Context) Callback() func(result any, failure *WorkPanic) {
 	host, self, shell := c.shell.host, c.Self(), c.shell
-	host.Offload(work, func(result any, failure *WorkPanic) {
+	return func(result any, failure *WorkPanic) {
 		host.System().Root.Send(self, &offloaded{shell: shell, result: result, failure: failure})
-	})
+	}
 }
 
 // Now is the node's clock, to measure how long something takes.
