@@ -4153,8 +4153,9 @@ func (x *AppendedItem) GetInSync() []string {
 }
 
 // Primary -> follower: the records of one group commit, in order per link. They
-// begin at offset: a gap is refused and ends the follower. Both encode the same
-// bytes; header_crc32c of each record and the end prove it.
+// begin at offset. Both encode the same bytes; header_crc32c of each record and the end prove it.
+// A batch without items asks for a new acknowledgement. A gap is rejected with the code conflict, and the reply's end
+// is the expected offset. Programs before cluster version 7 stop the copy instead.
 type ReplicateRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4331,6 +4332,83 @@ func (x *ReplicateRecordsReply) GetError() *Error {
 	return nil
 }
 
+// Primary -> pipeline of the same node: send this encoded ReplicateRecords to the peer.
+type ShipBatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	End           uint64                 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	Records       *Envelope              `protobuf:"bytes,5,opt,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShipBatch) Reset() {
+	*x = ShipBatch{}
+	mi := &file_messages_actors_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShipBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShipBatch) ProtoMessage() {}
+
+func (x *ShipBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShipBatch.ProtoReflect.Descriptor instead.
+func (*ShipBatch) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *ShipBatch) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetRecords() *Envelope {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 type ReportVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4342,7 +4420,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4354,7 +4432,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4367,7 +4445,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -4406,7 +4484,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4418,7 +4496,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4431,7 +4509,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -4505,7 +4583,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4517,7 +4595,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4530,7 +4608,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4636,14 +4714,13 @@ type FollowerLag struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	LagBytes      uint64                 `protobuf:"varint,2,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
 	LagMs         int64                  `protobuf:"varint,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
-	Watermark     uint64                 `protobuf:"varint,4,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4655,7 +4732,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4668,7 +4745,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -4688,13 +4765,6 @@ func (x *FollowerLag) GetLagBytes() uint64 {
 func (x *FollowerLag) GetLagMs() int64 {
 	if x != nil {
 		return x.LagMs
-	}
-	return 0
-}
-
-func (x *FollowerLag) GetWatermark() uint64 {
-	if x != nil {
-		return x.Watermark
 	}
 	return 0
 }
@@ -4733,7 +4803,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4745,7 +4815,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4758,7 +4828,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -4925,7 +4995,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5007,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5020,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -4970,7 +5040,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5052,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5065,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -5023,7 +5093,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5035,7 +5105,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5048,7 +5118,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -5113,7 +5183,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5195,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5208,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -5188,7 +5258,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5200,7 +5270,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5213,7 +5283,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -5253,7 +5323,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5265,7 +5335,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5278,7 +5348,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -5362,7 +5432,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5374,7 +5444,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5387,7 +5457,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -5491,7 +5561,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5503,7 +5573,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5516,7 +5586,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5596,7 +5666,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5608,7 +5678,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5621,7 +5691,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5673,7 +5743,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5685,7 +5755,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5698,7 +5768,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -5757,7 +5827,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5769,7 +5839,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5782,7 +5852,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -5834,7 +5904,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5846,7 +5916,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5859,7 +5929,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -5918,7 +5988,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5930,7 +6000,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5943,7 +6013,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -5987,7 +6057,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5999,7 +6069,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6012,7 +6082,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -6065,7 +6135,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6077,7 +6147,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6090,7 +6160,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -6141,7 +6211,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6153,7 +6223,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6166,7 +6236,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -6218,7 +6288,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6230,7 +6300,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6243,7 +6313,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -6294,7 +6364,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6306,7 +6376,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6319,7 +6389,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -6361,7 +6431,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6373,7 +6443,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6386,7 +6456,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -6418,7 +6488,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6430,7 +6500,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6443,7 +6513,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -6494,7 +6564,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6576,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6589,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6571,7 +6641,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +6653,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +6666,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6644,7 +6714,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6656,7 +6726,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6669,7 +6739,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6745,7 +6815,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6757,7 +6827,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6770,7 +6840,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6796,7 +6866,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6808,7 +6878,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6821,7 +6891,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -6881,7 +6951,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6893,7 +6963,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6906,7 +6976,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -6974,7 +7044,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6986,7 +7056,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6999,7 +7069,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -7071,7 +7141,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7083,7 +7153,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7096,7 +7166,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -7199,7 +7269,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7211,7 +7281,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7224,7 +7294,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -7342,7 +7412,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7354,7 +7424,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7367,7 +7437,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -7389,7 +7459,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7401,7 +7471,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7414,7 +7484,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7456,7 +7526,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7468,7 +7538,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7481,7 +7551,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7513,7 +7583,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7525,7 +7595,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7538,7 +7608,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7601,7 +7671,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7613,7 +7683,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7626,7 +7696,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7645,7 +7715,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7657,7 +7727,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7670,7 +7740,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 type Heartbeat struct {
@@ -7693,7 +7763,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7705,7 +7775,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7718,7 +7788,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7817,7 +7887,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7829,7 +7899,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7842,7 +7912,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -7876,7 +7946,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7888,7 +7958,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7901,7 +7971,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -7936,7 +8006,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7948,7 +8018,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7961,7 +8031,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -8049,7 +8119,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8061,7 +8131,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8074,7 +8144,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Candidate) GetNode() string {
@@ -8131,7 +8201,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8143,7 +8213,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8156,7 +8226,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -8190,7 +8260,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8202,7 +8272,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8215,7 +8285,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -8236,7 +8306,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8248,7 +8318,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8261,7 +8331,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -8290,7 +8360,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8302,7 +8372,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8315,7 +8385,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -8367,7 +8437,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8379,7 +8449,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8392,7 +8462,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8495,7 +8565,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8577,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8590,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8547,7 +8617,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8629,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8642,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8648,7 +8718,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8660,7 +8730,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8673,7 +8743,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -8704,7 +8774,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8716,7 +8786,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8729,7 +8799,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8785,7 +8855,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8867,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +8880,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -8844,7 +8914,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8856,7 +8926,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8869,7 +8939,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -8895,7 +8965,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8907,7 +8977,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8920,7 +8990,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -8940,7 +9010,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8952,7 +9022,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8965,7 +9035,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -8994,7 +9064,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9006,7 +9076,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9019,7 +9089,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -9060,7 +9130,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9072,7 +9142,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9085,7 +9155,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -9164,7 +9234,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9176,7 +9246,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9189,7 +9259,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -9240,7 +9310,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9252,7 +9322,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9265,7 +9335,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -9307,7 +9377,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9319,7 +9389,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9332,7 +9402,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -9360,7 +9430,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9442,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9455,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -9420,7 +9490,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9432,7 +9502,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9445,7 +9515,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9481,7 +9551,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9493,7 +9563,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9506,7 +9576,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9548,7 +9618,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9560,7 +9630,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9573,7 +9643,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9606,7 +9676,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9618,7 +9688,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9631,7 +9701,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9653,7 +9723,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9665,7 +9735,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9678,7 +9748,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9727,7 +9797,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9739,7 +9809,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9752,7 +9822,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -9838,7 +9908,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9850,7 +9920,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9863,7 +9933,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -9914,7 +9984,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9926,7 +9996,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9939,7 +10009,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -10044,7 +10114,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10056,7 +10126,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10069,7 +10139,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -10155,7 +10225,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10167,7 +10237,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10180,7 +10250,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -10223,7 +10293,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10235,7 +10305,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10248,7 +10318,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -10292,7 +10362,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10304,7 +10374,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10317,7 +10387,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -10367,7 +10437,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10379,7 +10449,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10392,7 +10462,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -10435,7 +10505,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10447,7 +10517,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10460,7 +10530,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10507,7 +10577,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10519,7 +10589,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10532,7 +10602,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10605,7 +10675,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10617,7 +10687,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10630,7 +10700,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10679,7 +10749,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10691,7 +10761,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10704,7 +10774,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10737,7 +10807,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10749,7 +10819,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10762,7 +10832,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10786,7 +10856,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10798,7 +10868,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10811,7 +10881,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -10870,7 +10940,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10882,7 +10952,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10895,7 +10965,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -10944,7 +11014,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10956,7 +11026,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10969,7 +11039,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -10996,7 +11066,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11008,7 +11078,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11021,7 +11091,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -11053,7 +11123,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11065,7 +11135,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11078,7 +11148,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -11128,7 +11198,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11140,7 +11210,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11153,7 +11223,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -11200,7 +11270,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11282,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11295,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -11296,7 +11366,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11378,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11391,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -11363,7 +11433,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11375,7 +11445,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11388,7 +11458,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -11426,7 +11496,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11438,7 +11508,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11451,7 +11521,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11501,7 +11571,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11513,7 +11583,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11526,7 +11596,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11567,7 +11637,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11579,7 +11649,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11592,7 +11662,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11621,7 +11691,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11633,7 +11703,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11646,7 +11716,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11686,7 +11756,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11698,7 +11768,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11711,7 +11781,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11780,7 +11850,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11792,7 +11862,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11805,7 +11875,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11834,7 +11904,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11846,7 +11916,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11859,7 +11929,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -11899,7 +11969,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11911,7 +11981,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11924,7 +11994,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -11946,7 +12016,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11958,7 +12028,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11971,7 +12041,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -12012,7 +12082,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12024,7 +12094,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12037,7 +12107,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -12067,7 +12137,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12079,7 +12149,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12092,7 +12162,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -12139,7 +12209,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12151,7 +12221,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12164,7 +12234,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -12185,7 +12255,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12197,7 +12267,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12210,7 +12280,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -12248,7 +12318,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12260,7 +12330,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12273,7 +12343,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -12313,7 +12383,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12325,7 +12395,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12338,7 +12408,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12356,7 +12426,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12368,7 +12438,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12381,7 +12451,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 // Log -> catalog: finish the snapshot under way without pauses.
@@ -12393,7 +12463,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12405,7 +12475,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12418,7 +12488,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the snapshot under way has made progress.
@@ -12430,7 +12500,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12442,7 +12512,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12455,7 +12525,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12472,7 +12542,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12484,7 +12554,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12497,7 +12567,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12550,7 +12620,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12562,7 +12632,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12575,7 +12645,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -12642,7 +12712,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12654,7 +12724,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12667,7 +12737,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12809,7 +12879,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12821,7 +12891,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12834,7 +12904,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -12878,7 +12948,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12890,7 +12960,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12903,7 +12973,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -12940,7 +13010,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12952,7 +13022,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12965,7 +13035,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -13008,7 +13078,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13020,7 +13090,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13033,7 +13103,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -13072,7 +13142,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13084,7 +13154,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13097,7 +13167,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -13163,7 +13233,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13175,7 +13245,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13188,7 +13258,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13230,7 +13300,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13242,7 +13312,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13255,7 +13325,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13291,7 +13361,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13303,7 +13373,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13316,7 +13386,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13354,7 +13424,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13366,7 +13436,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13379,7 +13449,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13427,7 +13497,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13439,7 +13509,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13452,7 +13522,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13478,7 +13548,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13490,7 +13560,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13503,7 +13573,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13530,7 +13600,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13542,7 +13612,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13555,7 +13625,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -13635,7 +13705,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13647,7 +13717,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13660,7 +13730,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13715,7 +13785,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13727,7 +13797,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13740,7 +13810,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13767,7 +13837,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13779,7 +13849,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13792,7 +13862,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13820,7 +13890,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13832,7 +13902,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13845,7 +13915,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -13891,7 +13961,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13903,7 +13973,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13916,7 +13986,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -14106,7 +14176,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14118,7 +14188,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14131,7 +14201,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -14177,7 +14247,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14189,7 +14259,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14202,7 +14272,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14395,7 +14465,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14407,7 +14477,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14420,7 +14490,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14463,7 +14533,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14475,7 +14545,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14488,7 +14558,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14536,7 +14606,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14548,7 +14618,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14561,7 +14631,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14626,7 +14696,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14638,7 +14708,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14651,7 +14721,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14686,7 +14756,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14698,7 +14768,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14711,7 +14781,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -14740,7 +14810,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14752,7 +14822,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14765,7 +14835,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -14800,7 +14870,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14812,7 +14882,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14825,7 +14895,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -14862,7 +14932,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14874,7 +14944,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14887,7 +14957,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -14941,7 +15011,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14953,7 +15023,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14966,7 +15036,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -15018,7 +15088,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15030,7 +15100,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15043,7 +15113,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -15103,7 +15173,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15115,7 +15185,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15128,7 +15198,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -15196,7 +15266,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15208,7 +15278,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15221,7 +15291,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15286,7 +15356,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15298,7 +15368,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15311,7 +15381,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15361,7 +15431,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15373,7 +15443,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15386,7 +15456,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{196}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15421,7 +15491,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15433,7 +15503,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15446,7 +15516,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{197}
+	return file_messages_actors_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15483,7 +15553,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15495,7 +15565,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15508,7 +15578,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68, 0}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -15938,7 +16008,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12\x1c\n" +
 	"\twatermark\x18\x06 \x01(\x04R\twatermark\x12'\n" +
-	"\x05error\x18\a \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"k\n" +
+	"\x05error\x18\a \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x9d\x01\n" +
+	"\tShipBatch\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\x04R\x03end\x12.\n" +
+	"\arecords\x18\x05 \x01(\v2\x14.tiercel.v1.EnvelopeR\arecords\"k\n" +
 	"\rReportVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12\x14\n" +
@@ -15969,12 +16047,11 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04full\x18\v \x01(\bR\x04full\x12\x18\n" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x125\n" +
 	"\tfollowers\x18\r \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowers\x12\x16\n" +
-	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"s\n" +
+	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"[\n" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\x12\x1c\n" +
-	"\twatermark\x18\x04 \x01(\x04R\twatermark\"\x98\a\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMsJ\x04\b\x04\x10\x05\"\x98\a\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -16957,7 +17034,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 201)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 202)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -17013,539 +17090,541 @@ var file_messages_actors_proto_goTypes = []any{
 	(*AppendedItem)(nil),             // 51: tiercel.v1.AppendedItem
 	(*ReplicateRecords)(nil),         // 52: tiercel.v1.ReplicateRecords
 	(*ReplicateRecordsReply)(nil),    // 53: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 54: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 55: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 56: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 57: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 58: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 59: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 60: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 61: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 62: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 63: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 64: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 65: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 66: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 67: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 68: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),               // 69: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),          // 70: tiercel.v1.ScanVolumeReply
-	(*AskBandwidth)(nil),             // 71: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 72: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 73: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 74: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 75: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 76: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 77: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 78: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 79: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 80: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 81: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 82: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 83: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 84: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 85: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 86: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 87: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 88: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 89: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 90: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 91: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 92: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 93: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 94: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 95: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 96: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 97: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 98: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 99: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 100: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 101: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 102: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 103: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 104: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 105: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 106: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 107: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 108: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 109: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 110: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 111: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 112: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 113: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 114: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 115: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 116: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 117: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 118: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 119: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 120: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 121: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 122: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 123: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 124: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 125: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 126: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 127: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 128: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 129: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 130: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 131: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 132: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 133: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 134: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 135: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 136: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 137: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 138: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 139: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 140: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 141: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 142: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 143: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 144: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 145: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 146: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 147: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 148: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 149: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 150: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 151: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 152: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 153: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 154: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 155: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 156: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 157: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 158: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 159: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 160: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 161: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 162: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 163: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 164: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 165: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 166: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 167: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 168: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 169: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 170: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 171: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 172: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 173: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 174: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 175: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 176: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 177: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 178: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 179: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 180: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 181: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 182: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 183: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 184: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 185: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 186: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 187: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 188: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 189: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 190: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 191: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 192: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 193: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 194: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 195: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 196: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 197: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 198: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 199: tiercel.v1.InstallLicenseReply
-	nil,                              // 200: tiercel.v1.Error.DetailsEntry
-	(*ScanVolumeReply_Record)(nil),   // 201: tiercel.v1.ScanVolumeReply.Record
-	nil,                              // 202: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 203: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 204: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 205: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 206: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 207: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 208: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 209: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 210: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 211: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 212: tiercel.v1.SetLifecycle
-	(*ChangeLink)(nil),               // 213: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 214: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 215: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 216: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 217: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 218: tiercel.v1.DueMove
-	(*LinkRef)(nil),                  // 219: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 220: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 221: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 222: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 223: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 224: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 225: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 226: tiercel.v1.Warning
-	(*EventPage)(nil),                // 227: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 228: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 229: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 230: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 231: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 232: tiercel.v1.Command
-	(*Settings)(nil),                 // 233: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 234: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 235: tiercel.v1.JobKind
-	(JobState)(0),                    // 236: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 237: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 238: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 239: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 240: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 241: tiercel.v1.ReaderPin
+	(*ShipBatch)(nil),                // 54: tiercel.v1.ShipBatch
+	(*ReportVolumes)(nil),            // 55: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 56: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 57: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 58: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 59: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 60: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 61: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 62: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 63: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 64: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 65: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 66: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 67: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 68: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 69: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),               // 70: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),          // 71: tiercel.v1.ScanVolumeReply
+	(*AskBandwidth)(nil),             // 72: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 73: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 74: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 75: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 76: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 77: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 78: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 79: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 80: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 81: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 82: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 83: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 84: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 85: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 86: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 87: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 88: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 89: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 90: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 91: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 92: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 93: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 94: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 95: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 96: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 97: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 98: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 99: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 100: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 101: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 102: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 103: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 104: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 105: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 106: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 107: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 108: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 109: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 110: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 111: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 112: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 113: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 114: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 115: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 116: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 117: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 118: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 119: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 120: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 121: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 122: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 123: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 124: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 125: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 126: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 127: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 128: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 129: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 130: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 131: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 132: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 133: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 134: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 135: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 136: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 137: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 138: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 139: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 140: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 141: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 142: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 143: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 144: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 145: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 146: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 147: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 148: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 149: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 150: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 151: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 152: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 153: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 154: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 155: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 156: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 157: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 158: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 159: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 160: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 161: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 162: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 163: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 164: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 165: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 166: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 167: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 168: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 169: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 170: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 171: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 172: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 173: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 174: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 175: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 176: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 177: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 178: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 179: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 180: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 181: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 182: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 183: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 184: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 185: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 186: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 187: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 188: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 189: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 190: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 191: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 192: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 193: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 194: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 195: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 196: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 197: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 198: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 199: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 200: tiercel.v1.InstallLicenseReply
+	nil,                              // 201: tiercel.v1.Error.DetailsEntry
+	(*ScanVolumeReply_Record)(nil),   // 202: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 203: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 204: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 205: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 206: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 207: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 208: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 209: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 210: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 211: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 212: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 213: tiercel.v1.SetLifecycle
+	(*ChangeLink)(nil),               // 214: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 215: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 216: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 217: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 218: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 219: tiercel.v1.DueMove
+	(*LinkRef)(nil),                  // 220: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 221: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 222: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 223: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 224: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 225: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 226: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 227: tiercel.v1.Warning
+	(*EventPage)(nil),                // 228: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 229: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 230: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 231: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 232: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 233: tiercel.v1.Command
+	(*Settings)(nil),                 // 234: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 235: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 236: tiercel.v1.JobKind
+	(JobState)(0),                    // 237: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 238: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 239: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 240: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 241: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 242: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	200, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	201, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	203, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	204, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	204, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	205, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	205, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	206, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	207, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	206, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	207, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	208, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	203, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	204, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	203, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	204, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	208, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	209, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	209, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	210, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	210, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	211, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	212, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	211, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	212, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	213, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	213, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	214, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	205, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	206, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 41: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 42: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 43: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	206, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	207, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	207, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	208, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 46: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 47: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 48: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	214, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	207, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	215, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	208, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 51: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 52: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	212, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	213, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 54: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 55: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 56: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	215, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	216, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	217, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	218, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	206, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	216, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	217, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	218, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	219, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	207, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 62: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	219, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	220, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	220, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	221, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 65: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 66: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	221, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	207, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	222, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	208, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 69: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	222, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	223, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 71: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 72: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	223, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	224, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	207, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	225, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	58,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	226, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	227, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	228, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	224, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	225, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	208, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	226, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	59,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	227, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	228, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	229, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	37,  // 81: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	196, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	229, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	230, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	197, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	230, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	231, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 85: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 86: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	231, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	232, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 88: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	39,  // 89: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
 	4,   // 90: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	41,  // 91: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 92: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 93: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	232, // 94: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	233, // 94: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 95: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	45,  // 96: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	205, // 97: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	223, // 98: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	58,  // 99: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	206, // 97: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	224, // 98: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	59,  // 99: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	47,  // 100: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	230, // 101: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	231, // 101: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 102: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	49,  // 103: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 104: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	51,  // 105: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 106: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	214, // 107: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	215, // 107: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 108: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	49,  // 109: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 110: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
 	7,   // 111: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 112: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 113: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	56,  // 114: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	58,  // 115: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 116: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	57,  // 117: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	226, // 118: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	4,   // 119: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 120: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 121: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 122: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 123: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 124: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 125: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 126: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 127: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 128: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 129: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 130: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 131: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	4,   // 132: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 133: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	201, // 134: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	4,   // 135: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 136: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 137: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 138: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 139: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 140: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 141: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 142: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 143: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 144: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 145: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 146: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	233, // 147: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 148: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	214, // 149: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 150: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 151: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 152: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	225, // 153: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 154: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 155: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	47,  // 156: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 157: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 158: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 159: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 160: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	234, // 161: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 162: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	58,  // 163: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	225, // 164: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	96,  // 165: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	96,  // 166: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 167: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 168: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	98,  // 169: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	47,  // 170: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	202, // 171: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	98,  // 172: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 173: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 174: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 175: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	103, // 176: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	225, // 177: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	58,  // 178: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	207, // 179: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 180: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 182: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	98,  // 183: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 184: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 185: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 186: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 187: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 188: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 189: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 190: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 191: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 192: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 193: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 194: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 195: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	119, // 196: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	114, // 197: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 198: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 199: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 200: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	235, // 201: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 202: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 203: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	119, // 204: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	228, // 205: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	114, // 206: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 207: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	236, // 208: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 209: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 210: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 211: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	123, // 212: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	57,  // 213: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 214: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 215: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 216: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	126, // 217: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	207, // 218: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 219: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	237, // 220: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 221: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	233, // 222: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 223: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 224: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	223, // 225: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 226: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 227: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 228: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	132, // 229: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	238, // 230: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
-	4,   // 231: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	239, // 232: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
-	4,   // 233: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 234: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	132, // 235: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 236: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 237: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 238: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	137, // 239: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 240: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 241: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 242: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	141, // 243: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 244: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 245: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	143, // 246: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	144, // 247: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 248: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 249: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 250: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	147, // 251: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	224, // 252: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 253: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 254: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 255: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	137, // 256: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 257: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	232, // 258: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 259: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 260: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 261: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 262: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 263: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	155, // 264: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	232, // 265: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	45,  // 266: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	232, // 267: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 268: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	240, // 269: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	47,  // 270: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 271: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 272: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 273: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 274: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 275: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 276: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 277: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 278: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 279: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 280: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	178, // 281: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 282: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 283: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 284: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 285: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	182, // 286: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 287: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 288: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 289: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 290: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	185, // 291: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	188, // 292: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	140, // 293: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	145, // 294: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	148, // 295: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	193, // 296: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 297: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 298: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	184, // 299: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 300: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 301: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 302: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 303: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	186, // 304: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	192, // 305: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	142, // 306: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	146, // 307: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	149, // 308: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	194, // 309: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 310: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 311: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 312: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 313: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	187, // 314: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	214, // 315: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 316: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	241, // 317: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 318: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	241, // 319: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 320: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 321: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	241, // 322: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 323: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 324: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	207, // 325: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 326: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 327: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 328: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	195, // 329: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 330: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	234, // 331: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	197, // 332: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	226, // 333: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 334: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 335: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 336: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	214, // 337: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	338, // [338:338] is the sub-list for method output_type
-	338, // [338:338] is the sub-list for method input_type
-	338, // [338:338] is the sub-list for extension type_name
-	338, // [338:338] is the sub-list for extension extendee
-	0,   // [0:338] is the sub-list for field type_name
+	2,   // 112: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
+	4,   // 113: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 114: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	57,  // 115: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	59,  // 116: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 117: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	58,  // 118: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	227, // 119: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 120: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 121: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 122: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 123: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 124: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 125: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 126: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 127: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 128: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 129: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 130: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 131: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 132: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	4,   // 133: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 134: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	202, // 135: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	4,   // 136: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 137: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 138: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 139: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 140: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 141: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 142: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 143: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 144: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 145: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 146: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 147: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	234, // 148: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 149: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	215, // 150: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 151: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 152: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 153: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	226, // 154: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 155: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 156: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	47,  // 157: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 158: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 159: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 160: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 161: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	235, // 162: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 163: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	59,  // 164: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	226, // 165: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	97,  // 166: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	97,  // 167: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 168: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 169: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	99,  // 170: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	47,  // 171: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	203, // 172: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	99,  // 173: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 174: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 175: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 176: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	104, // 177: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	226, // 178: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	59,  // 179: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	208, // 180: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 181: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 182: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 183: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	99,  // 184: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 185: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 186: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 187: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 188: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 189: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 190: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 191: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 192: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 193: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 194: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 195: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 196: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	120, // 197: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	115, // 198: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 199: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 200: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 201: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	236, // 202: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 203: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 204: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	120, // 205: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	229, // 206: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	115, // 207: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 208: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	237, // 209: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 210: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 211: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 212: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	124, // 213: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	58,  // 214: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 215: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 216: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 217: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	127, // 218: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	208, // 219: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 220: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	238, // 221: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 222: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	234, // 223: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 224: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 225: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	224, // 226: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 227: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 228: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 229: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	133, // 230: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	239, // 231: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 232: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	240, // 233: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 234: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 235: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	133, // 236: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 237: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 238: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 239: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	138, // 240: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 241: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 242: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 243: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	142, // 244: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 245: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 246: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	144, // 247: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	145, // 248: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 249: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 250: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 251: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	148, // 252: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	225, // 253: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 254: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 255: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 256: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	138, // 257: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 258: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	233, // 259: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 260: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 261: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 262: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 263: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 264: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	156, // 265: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	233, // 266: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	45,  // 267: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	233, // 268: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 269: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	241, // 270: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	47,  // 271: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 272: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 273: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 274: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 275: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 276: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 277: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 278: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 279: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 280: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 281: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	179, // 282: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 283: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 284: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 285: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 286: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	183, // 287: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 288: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 289: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 290: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 291: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	186, // 292: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	189, // 293: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	141, // 294: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	146, // 295: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	149, // 296: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	194, // 297: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 298: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 299: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	185, // 300: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 301: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 302: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 303: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 304: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	187, // 305: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	193, // 306: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	143, // 307: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	147, // 308: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	150, // 309: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	195, // 310: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 311: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 312: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 313: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 314: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	188, // 315: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	215, // 316: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 317: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	242, // 318: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 319: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	242, // 320: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 321: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 322: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	242, // 323: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 324: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 325: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	208, // 326: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 327: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 328: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 329: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	196, // 330: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 331: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	235, // 332: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	198, // 333: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	227, // 334: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 335: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 336: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 337: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	215, // 338: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	339, // [339:339] is the sub-list for method output_type
+	339, // [339:339] is the sub-list for method input_type
+	339, // [339:339] is the sub-list for extension type_name
+	339, // [339:339] is the sub-list for extension extendee
+	0,   // [0:339] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -17565,7 +17644,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),
 	}
-	file_messages_actors_proto_msgTypes[180].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[181].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -17578,7 +17657,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[182].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[183].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -17597,7 +17676,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   201,
+			NumMessages:   202,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7,6 +7,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
 )
 
 // Context is what an actor can do while it handles one message. It is valid
@@ -52,6 +54,13 @@ func (c *Context) SendBulk(to *actor.PID, msg proto.Message) { c.bulk(to, nil, m
 
 // RequestBulk is Request on the bulk lane.
 func (c *Context) RequestBulk(to *actor.PID, msg proto.Message) { c.bulk(to, c.Self(), msg) }
+
+// Encode encodes a request for another node, so that its buffers may be reused. Any actor of this node can pass the
+// result to RequestBulk, any number of times, without another copy.
+func (c *Context) Encode(msg proto.Message) (*messages.Envelope, error) {
+	c.trace(c.Self(), msg, true)
+	return SealBulk(c.shell.host, msg)
+}
 
 // ReplyBulk is Reply on the bulk lane.
 func (c *Context) ReplyBulk(msg proto.Message) { c.SendBulk(c.inner.Sender(), msg) }

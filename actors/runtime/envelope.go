@@ -25,8 +25,15 @@ const MaxBulkBytes = 32 << 20
 // leave the node.
 func Seal(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxMessageBytes) }
 
-// SealBulk is Seal for the bulk lane.
-func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxBulkBytes) }
+// SealBulk is Seal for the bulk lane. For a result of Context.Encode it returns a new Envelope with the same payload.
+func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
+	if e, ok := msg.(*messages.Envelope); ok {
+		return &messages.Envelope{
+			Type: e.Type, Payload: e.Payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation(),
+		}, nil
+	}
+	return seal(rt, msg, MaxBulkBytes)
+}
 
 func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
 	const op = "send to another node"
@@ -130,7 +137,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.ChangeVoters":            true, "tiercel.v1.ChangeVotersReply": true,
 	"tiercel.v1.DescribeLog": true, "tiercel.v1.DescribeLogReply": true, "tiercel.v1.StandbyMatch": true,
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
-	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true,
+	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
 }
 
 // allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither

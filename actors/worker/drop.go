@@ -34,9 +34,8 @@ func (w *Worker) dropCopy(ctx *runtime.Context, to *actor.PID, m *messages.DropC
 	}
 	state, here := w.cfg.Volumes.State(model.VolumeID(m.Volume))
 	named := here && state.ReplicaGen == m.ReplicaGen
-	if o := w.open[m.Volume]; o != nil && named {
-		ctx.Stop(o.pid)
-		delete(w.open, m.Volume)
+	if named {
+		w.closeVolume(ctx, m.Volume)
 	}
 	volumes, fence := w.cfg.Volumes, named && !state.Fenced && !state.Broken
 	ctx.Offload(func() any { return &dropped{to: to, req: m, err: drop(volumes, m, fence)} })

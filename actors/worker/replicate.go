@@ -1,6 +1,8 @@
 package worker
 
 import (
+	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,31 +14,25 @@ import (
 	"tiercel/store/volume"
 )
 
-// windowBytes limits the unacknowledged bytes in flight to one follower.
-const windowBytes = 32 << 20
+// maxLagBytes limits how far a primary writes ahead of its slowest follower.
+const maxLagBytes = 32 << 20
 
-// checkEvery is how often a volume checks whether its followers and its disk keep up.
+// checkEvery is how often disks and followers are checked for timeouts.
 const checkEvery = 250 * time.Millisecond
 
 // loneWaits multiplies the disk timeout of a volume with one member. Stopping such a volume helps only if the next one
 // is on another disk.
 const loneWaits = 4
 
-// follower is what the primary knows of one other member.
+// pipelineWaits multiplies the timeout of a pipeline to give that of a volume, which expires only if a pipeline crashed.
+const pipelineWaits = 2
+
+// follower is another member of a primary's volume.
 type follower struct {
 	node      string
-	pid       *actor.PID
-	sent      uint64 // end of the last batch sent
+	pid       *actor.PID // of its volume actor
+	pipeline  *actor.PID
 	watermark uint64 // offset up to which it has fsynced
-	window    []sentBatch
-	bytes     int // in the window
-}
-
-// sentBatch is a batch that a follower has not acknowledged.
-type sentBatch struct {
-	end   uint64
-	bytes int
-	at    time.Time
 }
 
 type checkDue struct{}
@@ -48,37 +44,44 @@ func (v *Volume) onStarted(ctx *runtime.Context) {
 	}
 }
 
-// credit reports whether every follower may be sent another batch.
-func (v *Volume) credit() bool {
+// replicatedEnd returns the offset up to which every follower has fsynced, or the largest offset if there is none.
+func (v *Volume) replicatedEnd() uint64 {
+	end := uint64(math.MaxUint64)
 	for _, f := range v.followers {
-		if f.bytes > windowBytes {
-			return false
-		}
+		end = min(end, f.watermark)
 	}
-	return true
+	return end
 }
 
-// replicate sends a batch to every follower while the local disk writes it.
-func (v *Volume) replicate(ctx *runtime.Context, b *batch, bytes int) {
+// lagBytes returns how far the slowest follower is behind.
+func (v *Volume) lagBytes() uint64 { return v.next - min(v.next, v.replicatedEnd()) }
+
+// replicate hands a batch to the pipeline of every follower while the local disk writes it. It encodes the batch first,
+// because a requester may reuse its buffers after the reply, which below tier 1 does not wait for the followers.
+func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 	if len(v.followers) == 0 {
 		return
 	}
 	m := &messages.ReplicateRecords{
-		Header: &messages.Header{}, Volume: v.id, Generation: v.generation, Offset: v.writer.End(),
+		Header: &messages.Header{}, Volume: v.id, Generation: v.generation, Offset: v.next, End: v.next + b.fileBytes,
 		Items: make([]*messages.AppendItem, len(b.items)),
 	}
 	for i := range b.items {
 		m.Items[i] = b.items[i].item
 	}
-	m.End = m.Offset + b.fileBytes
-	b.end = m.End
-	for _, f := range v.followers {
-		f.sent = m.End
-		f.bytes += bytes
-		f.window = append(f.window, sentBatch{end: m.End, bytes: bytes, at: ctx.Now()})
-		ctx.RequestBulk(f.pid, m)
+	records, err := ctx.Encode(m)
+	if err != nil {
+		v.fail(ctx, err.Error(), "")
+		return
 	}
-	v.showLag()
+	if v.lagBytes() == 0 {
+		v.progressAt = ctx.Now()
+	}
+	v.next = m.End
+	ship := &messages.ShipBatch{Volume: v.id, Generation: v.generation, Offset: m.Offset, End: m.End, Records: records}
+	for _, f := range v.followers {
+		ctx.Send(f.pipeline, ship)
+	}
 }
 
 func (v *Volume) checkSoon(ctx *runtime.Context) {
@@ -88,31 +91,17 @@ func (v *Volume) checkSoon(ctx *runtime.Context) {
 	}
 }
 
-// onCheck gives up on a disk, or a follower, that has not answered for too long.
+// onCheck gives up on a disk, or a pipeline, that has not answered for too long.
 func (v *Volume) onCheck(ctx *runtime.Context) {
 	v.checking = false
-	if v.stopped != "" && !v.full {
-		return
-	}
-	if v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout() {
-		v.full = false
+	switch {
+	case v.stopped != "" && !v.full:
+	case v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout():
 		v.shared.diskHangs.Store(true)
-		v.stop(ctx, "the disk of "+v.self+" does not answer", v.self)
-		return
-	}
-	waiting := v.busy
-	for _, f := range v.followers {
-		if len(f.window) == 0 {
-			continue
-		}
-		waiting = true
-		if ctx.Now().Sub(f.window[0].at) > v.ackTimeout {
-			v.full = false // makes stop fail the batches in flight too
-			v.stop(ctx, f.node+" did not acknowledge in time", f.node)
-			return
-		}
-	}
-	if waiting {
+		v.fail(ctx, "the disk of "+v.self+" does not answer", v.self)
+	case v.lagBytes() > 0 && ctx.Now().Sub(v.progressAt) > pipelineWaits*v.ackTimeout:
+		v.fail(ctx, "a replication pipeline did not respond", "")
+	case v.busy || v.lagBytes() > 0:
 		v.checkSoon(ctx)
 	}
 }
@@ -126,25 +115,22 @@ func (v *Volume) diskTimeout() time.Duration {
 
 // onAcknowledged records that a follower has fsynced up to its watermark, or stops the volume on its error.
 func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecordsReply) {
-	if m.Generation != v.generation {
+	i := slices.IndexFunc(v.followers, func(f *follower) bool { return f.node == m.Node })
+	switch {
+	case i < 0 || m.Generation != v.generation:
+		return
+	case isGap(m): // not the follower's fault
+		v.fail(ctx, "the pipeline to "+m.Node+" lost a batch", "")
+		return
+	case m.Error != nil:
+		v.fail(ctx, "replication to "+m.Node+" failed: "+m.Error.Message, m.Node)
 		return
 	}
-	for _, f := range v.followers {
-		if f.node != m.Node {
-			continue
-		}
-		if err := m.Error.Err("replicate"); err != nil {
-			v.full = false
-			v.stop(ctx, f.node+" refused a batch: "+err.Error(), f.node)
-			return
-		}
-		f.watermark = max(f.watermark, m.Watermark)
-		for len(f.window) > 0 && f.window[0].end <= f.watermark {
-			f.bytes -= f.window[0].bytes
-			f.window = f.window[1:]
-		}
+	f, before := v.followers[i], v.replicatedEnd()
+	f.watermark = max(f.watermark, m.Watermark)
+	if v.replicatedEnd() > before {
+		v.progressAt = ctx.Now()
 	}
-	v.showLag()
 	v.replyToFinished(ctx)
 	v.flush(ctx)
 }
@@ -153,20 +139,9 @@ func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecor
 func (v *Volume) onFollowerGone(ctx *runtime.Context, m *actor.Terminated) {
 	for _, f := range v.followers {
 		if runtime.SameActor(f.pid, m.Who) {
-			v.full = false
-			v.stop(ctx, "the copy on "+f.node+" is gone", f.node)
+			v.fail(ctx, "the copy on "+f.node+" is gone", f.node)
 		}
 	}
-}
-
-// allHave reports whether every follower has fsynced up to end.
-func (v *Volume) allHave(end uint64) bool {
-	for _, f := range v.followers {
-		if f.watermark < end {
-			return false
-		}
-	}
-	return true
 }
 
 // holders returns the members that have fsynced up to end, and all members that hold the bytes.
@@ -194,11 +169,15 @@ type replicated struct {
 	taken []replica
 	end   uint64
 	err   error
-	began time.Time
 }
 
-// onReplicate queues a batch of the primary. A gap after the previous batch means that a message was lost, and stops
-// this copy.
+// isGap reports whether a follower rejected a batch because an earlier one is missing. End is where that one begins.
+func isGap(m *messages.ReplicateRecordsReply) bool {
+	return m.Error.GetCode() == string(model.CodeConflict)
+}
+
+// onReplicate queues a batch of the primary if it begins where the previous one ends. A gap is reported, so that the
+// pipeline can resend. An overlap stops this copy.
 func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords) {
 	switch {
 	case m.Generation != v.generation || v.primary == v.self:
@@ -206,8 +185,12 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 			model.Errorf(model.CodeVolumeSealed, "replicate",
 				"volume %d is at generation %d, not %d", v.id, v.generation, m.Generation))
 		return
-	case v.stopped == "" && m.Offset != v.next:
-		v.stop(ctx, "a batch of the primary was lost on the way", "")
+	case v.stopped == "" && m.Offset > v.next:
+		v.acknowledge(ctx, ctx.Sender(), model.Errorf(model.CodeConflict, "replicate",
+			"the batch at offset %d is missing", v.next))
+		return
+	case v.stopped == "" && m.Offset < v.next:
+		v.stop(ctx, "a batch of the primary overlaps an earlier one", "")
 		fallthrough
 	case v.stopped != "":
 		v.acknowledge(ctx, ctx.Sender(), v.stoppedError())
@@ -226,7 +209,7 @@ func (v *Volume) write(ctx *runtime.Context) {
 	taken := v.replicas
 	v.replicas = nil
 	v.toDisk(ctx)
-	writer, began := v.writer, ctx.Now()
+	writer := v.writer
 	ctx.Offload(func() any {
 		var records []volume.Record
 		for _, r := range taken {
@@ -234,7 +217,7 @@ func (v *Volume) write(ctx *runtime.Context) {
 				records = append(records, recordOf(it))
 			}
 		}
-		done := &replicated{taken: taken, began: began}
+		done := &replicated{taken: taken}
 		if writer.End() != taken[0].batch.Offset {
 			done.err = model.Errorf(model.CodeInternal, "replicate",
 				"the copy ends at %d, the batch begins at %d", writer.End(), taken[0].batch.Offset)
@@ -251,11 +234,7 @@ func (v *Volume) write(ctx *runtime.Context) {
 
 func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 	v.busy = false
-	if m.err == nil {
-		ctx.Meters().VolumeSync.Observe(ctx.Now().Sub(m.began).Seconds())
-		v.shared.syncs.add(ctx.Now().Sub(m.began), int(m.end-m.taken[0].batch.Offset))
-	}
-	v.meter(ctx, m.began)
+	v.meter(ctx, m.end-m.taken[0].batch.Offset, m.err == nil)
 	to := m.taken[len(m.taken)-1].to
 	if m.err != nil {
 		v.stopForDisk(ctx, m.err)
@@ -270,10 +249,14 @@ func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 }
 
 func (v *Volume) acknowledge(ctx *runtime.Context, to *actor.PID, err error) {
-	ctx.Send(to, &messages.ReplicateRecordsReply{
+	reply := &messages.ReplicateRecordsReply{
 		Header: &messages.Header{}, Volume: v.id, Generation: v.generation, Node: v.self,
 		End: v.writer.End(), Watermark: v.writer.Watermark(), Error: messages.FromError(err),
-	})
+	}
+	if isGap(reply) {
+		reply.End = v.next
+	}
+	ctx.Send(to, reply)
 }
 
 func (v *Volume) refuseReplicas(ctx *runtime.Context) {
@@ -287,12 +270,16 @@ func (v *Volume) refuseReplicas(ctx *runtime.Context) {
 type shared struct {
 	syncs      *syncs        // of the disk, all volumes together
 	busyNs     *atomic.Int64 // of the disk, all volumes together
-	lags       lags
-	diskFailed atomic.Bool // a disk failure, other than lack of space, stopped the volume
-	diskHangs  atomic.Bool // a disk timeout stopped the volume
+	diskFailed atomic.Bool   // a disk failure, other than lack of space, stopped the volume
+	diskHangs  atomic.Bool   // a disk timeout stopped the volume
 }
 
-// meter adds the time since began to the disk's busy time.
-func (v *Volume) meter(ctx *runtime.Context, began time.Time) {
-	v.shared.busyNs.Add(int64(ctx.Now().Sub(began)))
+// meter records the duration of the write that has just finished.
+func (v *Volume) meter(ctx *runtime.Context, bytes uint64, synced bool) {
+	took := ctx.Now().Sub(v.busySince)
+	v.shared.busyNs.Add(int64(took))
+	if synced {
+		ctx.Meters().VolumeSync.Observe(took.Seconds())
+		v.shared.syncs.add(took, int(bytes))
+	}
 }

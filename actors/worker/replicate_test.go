@@ -38,7 +38,7 @@ func newFollowerRig(t *testing.T, tier model.Tier) *followerRig {
 
 // acknowledge reports that the follower has written everything, and has synced up to watermark.
 func (r *followerRig) acknowledge(generation, watermark uint64) {
-	r.send(volumeActor(1), &messages.ReplicateRecordsReply{
+	r.send(pipelinePath, &messages.ReplicateRecordsReply{
 		Header: &messages.Header{}, Volume: 1, Generation: generation, Node: followerNode, End: r.end,
 		Watermark: watermark,
 	})

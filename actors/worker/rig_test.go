@@ -25,6 +25,7 @@ type rig struct {
 	master   *sim.Node
 	volumes  *volume.Store // of the worker's newest life
 	term     uint64        // of the orders
+	timeout  time.Duration // of appends, from the next start on
 	request  uint64
 	received []proto.Message
 }
@@ -37,7 +38,7 @@ const workerNode, workerPath, masterPath = "w", "worker", "coordinator"
 
 func newRig(t *testing.T, seed uint64) *rig {
 	t.Cleanup(sim.DeterministicRand(seed))
-	r := &rig{t: t, world: sim.NewWorld(seed, sim.Options{}), term: 5}
+	r := &rig{t: t, world: sim.NewWorld(seed, sim.Options{}), term: 5, timeout: time.Second}
 	r.node = r.world.AddNode(workerNode, vfs.NewMemFS(seed), 1, r.boot)
 	r.master = r.world.Client("m")
 	_, err := r.master.Runtime().SpawnRoot(masterPath, func() runtime.Actor {
@@ -63,7 +64,7 @@ func (r *rig) boot(rt runtime.Runtime) error {
 	_, err = rt.SpawnRoot(workerPath, func() runtime.Actor {
 		return New(Config{
 			Volumes: r.volumes, Path: workerPath, CoordinatorPath: masterPath, RepairPath: "repair",
-			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: time.Second,
+			MemberPath: "member", MaxVolumeBytes: 1 << 20, ReportEvery: time.Second, AppendTimeout: r.timeout,
 			Epoch: dir.Identity().HighestEpoch, UpdateNode: dir.UpdateNode,
 		})
 	})
@@ -85,7 +86,7 @@ func (r *rig) header() *messages.Header {
 // send puts a message on its way to an actor of the worker's node; answers are heard.
 func (r *rig) send(path string, msg proto.Message) {
 	host := r.master.Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer(workerNode, path), msg, host.Local(masterPath))
+	host.System().Root.RequestWithCustomSender(host.Peer(r.node.ID(), path), msg, host.Local(masterPath))
 }
 
 // reply is an answer to an order or a request.

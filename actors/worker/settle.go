@@ -277,8 +277,7 @@ func (w *Worker) endSettle(ctx *runtime.Context, s *settling, m *settled) {
 	delete(w.settling, s.req.Volume)
 	w.giveUp(ctx, s.replacement)
 	if o := w.open[s.req.Volume]; o != nil && !o.writable && m.err == nil {
-		ctx.Stop(o.pid)
-		delete(w.open, s.req.Volume)
+		w.closeVolume(ctx, s.req.Volume)
 	}
 	w.settleReply(ctx, s.to, s.header, m)
 }

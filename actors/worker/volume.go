@@ -22,7 +22,7 @@ const (
 const lazySync = time.Second
 
 // Volume is the actor of one writable copy. The primary orders appends, writes all pending ones with one fsync, and
-// sends them to the followers at the same time. A batch never waits for a timer when the disk is idle.
+// hands them to the pipelines at the same time. A batch never waits for a timer when the disk is idle.
 type Volume struct {
 	worker     *actor.PID
 	writer     *volume.Writer
@@ -34,7 +34,7 @@ type Volume struct {
 	primary    string
 	lone       bool          // the only member
 	followers  []*follower   // set on the primary only
-	ackTimeout time.Duration // timeout for a follower's acknowledgement
+	ackTimeout time.Duration // of the disk, and of the pipelines
 
 	pending      []pendingAppend
 	pendingBytes int
@@ -43,8 +43,9 @@ type Volume struct {
 	flight       []*batch  // written or being written, oldest first, not yet answered
 	checking     bool      // a checkDue timer is set
 
-	replicas []replica // follower only: batches to write
-	next     uint64    // follower only: expected offset of the next batch
+	replicas   []replica // follower only: batches to write
+	next       uint64    // offset of the next replicated batch
+	progressAt time.Time // primary only: when the slowest follower last advanced or had no lag
 
 	stopped   string // why no more appends are taken
 	suspect   string // the member that caused the stop
@@ -67,7 +68,6 @@ type batch struct {
 	fileBytes uint64 // of the records, with their headers
 	placed    []volume.Placed
 	end       uint64
-	since     time.Time
 	done      bool // the local write has finished
 	err       error
 }
@@ -78,7 +78,6 @@ type appended struct {
 	placed []volume.Placed
 	end    uint64
 	err    error
-	began  time.Time
 }
 
 type lazySyncDue struct{}
@@ -110,19 +109,13 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 	case *lazySynced:
 		v.onLazySynced(ctx, m)
 	case *messages.FenceVolume:
-		v.onFenced(ctx)
+		v.fail(ctx, "it was fenced by the master", "")
 	}
 }
 
 // onRestarting stops the volume, because the state of the writes in flight is unknown after a failure. The master then
 // seals it and opens another.
 func (v *Volume) onRestarting(ctx *runtime.Context) { v.stop(ctx, "the volume actor failed", "") }
-
-// onFenced stops the volume. Unacknowledged appends fail, and the gateways retry them on other volumes.
-func (v *Volume) onFenced(ctx *runtime.Context) {
-	v.full = false
-	v.stop(ctx, "it was fenced by the master", "")
-}
 
 func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 	if refusal := v.refuse(m); refusal != nil {
@@ -173,9 +166,9 @@ func (v *Volume) stoppedError() error {
 	return err
 }
 
-// flush starts the next group commit with up to maxBatchBytes of pending appends, if every follower has credit.
+// flush starts the next group commit with up to maxBatchBytes of pending appends, unless a follower is far behind.
 func (v *Volume) flush(ctx *runtime.Context) {
-	if v.busy || len(v.pending) == 0 || v.stopped != "" || !v.credit() {
+	if v.busy || len(v.pending) == 0 || v.stopped != "" || v.lagBytes() > maxLagBytes {
 		return
 	}
 	n, bytes := 0, 0
@@ -187,28 +180,24 @@ func (v *Volume) flush(ctx *runtime.Context) {
 	for i := range records {
 		records[i] = recordOf(v.pending[i].item)
 	}
-	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records), since: ctx.Now()}
+	b := &batch{items: v.pending[:n:n], fileBytes: volume.RecordsBytes(records)}
 	v.pending = append([]pendingAppend(nil), v.pending[n:]...)
 	v.pendingBytes -= bytes
 	ctx.Meters().VolumeBatch.Observe(float64(n))
 	ctx.Meters().VolumeBatchBytes.Observe(float64(bytes))
 	v.toDisk(ctx)
 	v.flight = append(v.flight, b)
-	v.replicate(ctx, b, bytes)
-	writer, sync, began := v.writer, v.tier.Synced(), ctx.Now()
+	v.replicate(ctx, b)
+	writer, sync := v.writer, v.tier.Synced()
 	ctx.Offload(func() any {
 		placed, err := writer.AppendBatch(records, sync)
-		return &appended{batch: b, placed: placed, end: writer.End(), err: err, began: began}
+		return &appended{batch: b, placed: placed, end: writer.End(), err: err}
 	})
 }
 
 func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
-	if m.err == nil && v.tier.Synced() {
-		ctx.Meters().VolumeSync.Observe(ctx.Now().Sub(m.began).Seconds())
-		v.shared.syncs.add(ctx.Now().Sub(m.began), int(m.batch.fileBytes))
-	}
-	v.meter(ctx, m.began)
+	v.meter(ctx, m.batch.fileBytes, m.err == nil && v.tier.Synced())
 	b := m.batch
 	b.done, b.placed, b.end, b.err = true, m.placed, m.end, m.err
 	if m.err != nil && (len(v.followers) > 0 || v.writer.Poisoned() != nil) {
@@ -232,7 +221,7 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 func (v *Volume) replyToFinished(ctx *runtime.Context) {
 	for len(v.flight) > 0 {
 		b := v.flight[0]
-		if !b.done || b.err == nil && v.tier == model.TierCritical && !v.allHave(b.end) {
+		if !b.done || b.err == nil && v.tier == model.TierCritical && v.replicatedEnd() < b.end {
 			return
 		}
 		v.flight = v.flight[1:]
@@ -285,6 +274,12 @@ func (v *Volume) stop(ctx *runtime.Context, why, suspect string) {
 		v.refuseReplicas(ctx)
 	}
 	v.answer(ctx, refused)
+}
+
+// fail stops the volume and fails its batches in flight, even if it is full. The gateways retry them on other volumes.
+func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
+	v.full = false
+	v.stop(ctx, why, suspect)
 }
 
 // toDisk records the start of a disk operation and schedules the timeout check.

@@ -47,6 +47,7 @@ type Config struct {
 type Worker struct {
 	cfg                  Config
 	open                 map[uint64]*openVolume
+	peers                map[string]*peer // running pipelines, by node
 	opening              map[uint64]*opening
 	capacity             *messages.CapacityReport
 	epoch                model.Epoch // highest accepted epoch; durable
@@ -72,6 +73,7 @@ type Worker struct {
 type openVolume struct {
 	generation uint64
 	pid        *actor.PID
+	followers  []string // on the primary only
 	writable   bool
 	full       bool
 	suspect    string
@@ -82,7 +84,7 @@ type openVolume struct {
 func New(cfg Config) *Worker {
 	return &Worker{
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
-		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check),
+		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
 	}
 }
 
@@ -124,6 +126,10 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onFenced(ctx, m)
 	case *messages.VolumeStopped:
 		w.onVolumeStopped(ctx, m)
+	case *actor.Terminated:
+		w.onTerminated(ctx, m)
+	case pipelinesDue:
+		w.reconcilePipelines(ctx)
 	case *messages.ReadExtent:
 		w.onReadExtent(ctx, m)
 	case *messages.ReadVolume:
@@ -207,7 +213,9 @@ func (w *Worker) report(s *volume.State, now time.Time) *messages.VolumeReport {
 	}
 	if o := w.open[r.Volume]; o != nil && o.generation == s.Generation {
 		r.Writable, r.Stopped, r.Full, r.Suspect = o.writable && !s.Fenced, !o.writable, o.full, o.suspect
-		r.Followers = o.shared.lags.report(now)
+		for _, node := range o.followers {
+			r.Followers = append(r.Followers, w.lagOf(node, stream{r.Volume, o.generation}, now))
+		}
 	}
 	return r
 }
@@ -291,11 +299,9 @@ func (w *Worker) maxVolumeBytes() uint64 {
 }
 
 func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
-	if old := w.open[m.req.Volume]; old != nil {
-		ctx.Stop(old.pid)
-	}
+	w.closeVolume(ctx, m.req.Volume)
 	self, writer, req, node := ctx.Self(), m.writer, m.req, string(ctx.Runtime().Node())
-	name := fmt.Sprintf("volume/%d.%d", req.Volume, req.Generation)
+	name := stream{req.Volume, req.Generation}.name()
 	v := &openVolume{
 		generation: req.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
 	}
@@ -304,22 +310,22 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	if len(members) == 0 {
 		members = []string{node}
 	}
-	var pids []*actor.PID
-	for _, other := range members[1:] {
-		pids = append(pids, ctx.Runtime().Peer(model.NodeID(other), w.cfg.Path+"/"+name))
+	if members[0] == node {
+		v.followers = members[1:]
 	}
+	rt, path := ctx.Runtime(), w.cfg.Path
 	v.pid = ctx.Spawn(name, func() runtime.Actor {
 		lives++
 		vol := &Volume{
 			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
-			maxBytes: maxBytes,
-			self:     node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
-			shared: v.shared,
+			self: node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
+			maxBytes: maxBytes, shared: v.shared,
 		}
-		if members[0] == node {
-			for i, pid := range pids {
-				vol.followers = append(vol.followers, &follower{node: members[1+i], pid: pid, watermark: writer.End()})
-			}
+		for _, other := range v.followers {
+			vol.followers = append(vol.followers, &follower{
+				node: other, pid: rt.Peer(model.NodeID(other), path+"/"+name),
+				pipeline: rt.Local(path + "/" + pipelineName(other)), watermark: vol.next,
+			})
 		}
 		if lives > 1 {
 			vol.stopped = "the volume actor failed"
@@ -327,6 +333,18 @@ func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 		return vol
 	})
 	w.open[m.req.Volume] = v
+	w.reconcilePipelines(ctx)
+}
+
+// name returns the name of the volume's actor, which is the same on all members.
+func (s stream) name() string { return fmt.Sprintf("volume/%d.%d", s.volume, s.generation) }
+
+// closeVolume stops the actor of a volume, if it has one.
+func (w *Worker) closeVolume(ctx *runtime.Context, id uint64) {
+	if o := w.open[id]; o != nil {
+		ctx.Stop(o.pid)
+		delete(w.open, id)
+	}
 }
 
 // fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
@@ -350,8 +368,7 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 
 func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
 	if o := w.open[m.req.Volume]; o != nil && o.generation == m.req.Generation {
-		ctx.Stop(o.pid)
-		delete(w.open, m.req.Volume)
+		w.closeVolume(ctx, m.req.Volume)
 	}
 	w.noteDisk(ctx, m.req.Volume, m.err)
 	state, _ := w.cfg.Volumes.State(model.VolumeID(m.req.Volume))
@@ -372,6 +389,7 @@ func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 			w.diskFailed(ctx, m.Volume, m.Cause)
 		}
 	}
+	w.reconcilePipelines(ctx)
 	if !m.Full {
 		// Not a warning: another volume takes its place, and any underlying failure is logged separately.
 		ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)

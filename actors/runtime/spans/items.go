@@ -58,7 +58,7 @@ func itemAt(request messages.Headed, index uint32) item {
 		it := at(m.Items, index)
 		return item{len(m.Items), work{it.GetSession(), it.GetSequence()}, appended(m.Volume, it.GetItem())}
 	case *messages.ReplicateRecords:
-		return item{of: len(m.Items), answer: replicated(m.End)}
+		return item{of: len(m.Items), answer: replicated(m.Volume, m.End)}
 	case *messages.Commit:
 		c := at(m.Commands, index)
 		return item{len(m.Commands), work{c.GetSession(), c.GetSequence()}, committed(c.GetProposal())}
@@ -103,11 +103,11 @@ func appended(volume, number uint64) func(proto.Message) (string, bool) {
 	}
 }
 
-// replicated matches an acknowledgement, which covers all batches up to its end.
-func replicated(end uint64) func(proto.Message) (string, bool) {
+// replicated matches an acknowledgement, which covers all batches of its volume up to its end.
+func replicated(volume, end uint64) func(proto.Message) (string, bool) {
 	return func(msg proto.Message) (string, bool) {
 		reply, ok := msg.(*messages.ReplicateRecordsReply)
-		return reply.GetError().GetCode(), ok && (reply.End >= end || reply.Error != nil)
+		return reply.GetError().GetCode(), ok && reply.Volume == volume && (reply.End >= end || reply.Error != nil)
 	}
 }
 

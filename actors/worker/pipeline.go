@@ -1,0 +1,183 @@
+package worker
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Limits of one pipeline. Its queue is limited by the volumes, through maxLagBytes.
+const (
+	windowBytes    = 64 << 20  // unacknowledged, all volumes together
+	windowMessages = 256       // the same in messages
+	maxMergedBytes = 256 << 10 // of a message that merges queued batches
+)
+
+// pipeline is the actor that sends the batches of all primaries of this node to one peer, and forwards the peer's
+// acknowledgements to them. It decides nothing about durability, so it may lose its state at any time.
+type pipeline struct {
+	peer       string
+	workerPath string
+	ackTimeout time.Duration
+	lags       *atomic.Pointer[map[stream]lag] // read by the worker
+
+	queue       []*transfer // waiting for the window, oldest first
+	flight      []*transfer // sent and not acknowledged, oldest first
+	flightBytes uint64
+	checking    bool // a checkDue timer is set
+}
+
+// stream identifies the batches of one open volume.
+type stream struct{ volume, generation uint64 }
+
+// transfer is one message for the peer.
+type transfer struct {
+	stream
+	offset, end uint64
+	records     *messages.Envelope
+	since       time.Time // when it was queued
+	resent      bool
+}
+
+// lag is the part of a stream that the peer has not acknowledged.
+type lag struct {
+	bytes uint64
+	since time.Time // when the oldest batch was queued
+	sent  uint64    // end of the newest batch in flight; 0 if there is none
+}
+
+// Receive handles one message; each case is one line.
+func (p *pipeline) Receive(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case *messages.ShipBatch:
+		p.onBatch(ctx, m)
+	case *messages.ReplicateRecordsReply:
+		p.onReply(ctx, m)
+	case checkDue:
+		p.onCheck(ctx)
+	}
+}
+
+func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
+	p.queue = append(p.queue, &transfer{
+		stream: stream{m.Volume, m.Generation}, offset: m.Offset, end: m.End, records: m.Records, since: ctx.Now(),
+	})
+	p.flush(ctx)
+}
+
+// flush sends queued batches until the window is full.
+func (p *pipeline) flush(ctx *runtime.Context) {
+	for len(p.queue) > 0 && p.flightBytes < windowBytes && len(p.flight) < windowMessages {
+		t := p.dequeue()
+		p.flight, p.flightBytes = append(p.flight, t), p.flightBytes+t.end-t.offset
+		p.send(ctx, t.stream, t.records)
+	}
+	if len(p.flight) > 0 && !p.checking {
+		p.checking = true
+		ctx.After(checkEvery, checkDue{})
+	}
+}
+
+// dequeue removes the oldest batch from the queue, and merges it with the small batches that follow it in its stream.
+func (p *pipeline) dequeue() *transfer {
+	t := p.queue[0]
+	parts := [][]byte{t.records.Payload}
+	p.queue = slices.DeleteFunc(p.queue, func(next *transfer) bool {
+		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= maxMergedBytes
+		if merges {
+			parts, t.end = append(parts, next.records.Payload), next.end
+		}
+		return merges || next == t
+	})
+	if len(parts) > 1 {
+		// Concatenated protobuf messages decode as one, with all their items and the last value of each other field.
+		offset, _ := proto.Marshal(&messages.ReplicateRecords{Offset: t.offset}) // a number always encodes
+		t.records = &messages.Envelope{Type: t.records.Type, Payload: bytes.Join(append(parts, offset), nil)}
+	}
+	return t
+}
+
+func (p *pipeline) send(ctx *runtime.Context, s stream, msg proto.Message) {
+	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(p.peer), p.workerPath+"/"+s.name()), msg)
+}
+
+// onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
+func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsReply) {
+	s := stream{m.Volume, m.Generation}
+	if m.Node != p.peer || isGap(m) && p.resend(ctx, s, m.End) {
+		return
+	}
+	if m.Error != nil {
+		p.queue = slices.DeleteFunc(p.queue, func(t *transfer) bool { return t.stream == s })
+	}
+	p.flight = slices.DeleteFunc(p.flight, func(t *transfer) bool {
+		done := t.stream == s && (m.Error != nil || t.end <= m.Watermark)
+		if done {
+			p.flightBytes -= t.end - t.offset
+		}
+		return done
+	})
+	ctx.Send(ctx.Runtime().Local(p.workerPath+"/"+s.name()), m)
+	p.flush(ctx)
+}
+
+// resend sends a stream again from the offset that the peer expects. It returns false if the pipeline lacks that batch.
+// The peer reports a gap once for each later batch, but must get no batch twice, so only the first report counts.
+func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
+	i := slices.IndexFunc(p.flight, func(t *transfer) bool { return t.stream == s && t.offset == offset })
+	if i >= 0 && !p.flight[i].resent {
+		p.flight[i].resent = true
+		for _, t := range p.flight[i:] {
+			if t.stream == s {
+				p.send(ctx, s, t.records)
+			}
+		}
+	}
+	return i >= 0
+}
+
+// onCheck publishes the lag, and fails the streams that have timed out. A stream that is merely late gets an empty
+// batch, to which the peer replies with a new acknowledgement or with a gap.
+func (p *pipeline) onCheck(ctx *runtime.Context) {
+	p.checking = false
+	lags, streams := make(map[stream]lag), []stream(nil)
+	for i, t := range slices.Concat(p.flight, p.queue) {
+		l, known := lags[t.stream]
+		if !known {
+			l.since, streams = t.since, append(streams, t.stream)
+		}
+		if i < len(p.flight) {
+			l.sent = t.end
+		}
+		l.bytes += t.end - t.offset
+		lags[t.stream] = l
+	}
+	p.lags.Store(&lags)
+	// Probe first: a failed stream frees the window, and a probe must not follow a newer batch.
+	for _, s := range streams {
+		if l := lags[s]; l.sent != 0 && ctx.Now().Sub(l.since) > p.ackTimeout/3 {
+			p.send(ctx, s, &messages.ReplicateRecords{
+				Header: &messages.Header{}, Volume: s.volume, Generation: s.generation, Offset: l.sent, End: l.sent,
+			})
+		}
+	}
+	for _, s := range streams {
+		if ctx.Now().Sub(lags[s].since) > p.ackTimeout {
+			p.onReply(ctx, &messages.ReplicateRecordsReply{
+				Volume: s.volume, Generation: s.generation, Node: p.peer, Error: messages.FromError(
+					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no acknowledgement in %v", p.ackTimeout)),
+			})
+		}
+	}
+	if len(streams) > 0 && !p.checking { // also after the last failure, to publish that no lag is left
+		p.checking = true
+		ctx.After(checkEvery, checkDue{})
+	}
+}
