@@ -25,7 +25,7 @@ func (s *story) failPipelines() {
 func TestStory_PipelinesMayCrashAtAnyPointOfAWrite(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 3800, Nodes: 3, Still: true})
 	s := p.story
-	s.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	s.world.Run(25 * heartbeatInterval) // the best candidate has become master
 	stored := map[string]string{}
 	for round := range 16 {
 		path, value := fmt.Sprint([]string{"/models/", "/sessions/"}[round%2], round), fmt.Sprint("value ", round)
@@ -64,7 +64,7 @@ func TestStory_ASlowPeerDelaysOnlyItsOwnPipeline(t *testing.T) {
 	const delay = 400 * time.Millisecond
 	p := newProbeOf(t, Params{Seed: 3810, Nodes: 3, Still: true, NoArchive: true})
 	s := p.story
-	s.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	s.world.Run(25 * heartbeatInterval) // the best candidate has become master
 	p.host = s.master()
 	slow := s.hosts[p.host.number%3]
 	for _, h := range s.hosts {

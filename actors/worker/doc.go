@@ -19,6 +19,6 @@
 //   - A restarted volume actor stops writing and reports that, and the master seals the volume.
 //
 // Read first: volume.go (group commit), replicate.go (primary and followers), pipeline.go (window, retries, lag),
-// worker.go (opening and fencing), settle.go (catching up or creating a copy), bandwidth.go (rate limits), drop.go,
-// scrub.go (checks), disk.go (capacity and disk health).
+// worker.go and open.go (opening and fencing), settle.go (catching up or creating a copy), bandwidth.go (rate limits),
+// drop.go, scrub.go (checks), disk.go (capacity and disk health).
 package worker

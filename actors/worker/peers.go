@@ -4,12 +4,10 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/messages"
 )
 
 // peer is the worker's handle of one pipeline.
@@ -17,6 +15,8 @@ type peer struct {
 	pid  *actor.PID
 	lags atomic.Pointer[map[stream]lag]
 }
+
+var noLags map[stream]lag
 
 type pipelinesDue struct{}
 
@@ -37,8 +37,9 @@ func (w *Worker) reconcilePipelines(ctx *runtime.Context) {
 	for _, node := range wanted {
 		if w.peers[node] == nil {
 			p, cfg := &peer{}, w.cfg
+			p.lags.Store(&noLags)
 			p.pid = ctx.Spawn(pipelineName(node), func() runtime.Actor {
-				p.lags.Store(nil)
+				p.lags.Store(&noLags)
 				return &pipeline{peer: node, workerPath: cfg.Path, ackTimeout: cfg.AppendTimeout, lags: &p.lags}
 			})
 			w.peers[node] = p
@@ -56,12 +57,9 @@ func (w *Worker) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
 }
 
 // lagOf returns how far a follower was behind at the last check of its pipeline.
-func (w *Worker) lagOf(node string, s stream, now time.Time) *messages.FollowerLag {
-	out := &messages.FollowerLag{Node: node}
+func (w *Worker) lagOf(node string, s stream) lag {
 	if p := w.peers[node]; p != nil {
-		if lags := p.lags.Load(); lags != nil && (*lags)[s].bytes > 0 {
-			out.LagBytes, out.LagMs = (*lags)[s].bytes, now.Sub((*lags)[s].since).Milliseconds()
-		}
+		return (*p.lags.Load())[s]
 	}
-	return out
+	return lag{}
 }

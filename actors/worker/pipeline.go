@@ -49,8 +49,8 @@ type transfer struct {
 // lag is the part of a stream that the peer has not acknowledged.
 type lag struct {
 	bytes uint64
-	since time.Time // when the oldest batch was queued
-	sent  uint64    // end of the newest batch in flight; 0 if there is none
+	age   time.Duration // of the oldest batch
+	sent  uint64        // end of the newest batch in flight; 0 if there is none
 }
 
 // Receive handles one message; each case is one line.
@@ -70,6 +70,10 @@ func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
 		stream: stream{m.Volume, m.Generation}, offset: m.Offset, end: m.End, records: m.Records, since: ctx.Now(),
 	})
 	p.flush(ctx)
+	if !p.checking {
+		p.checking = true
+		ctx.After(checkEvery, checkDue{})
+	}
 }
 
 // flush sends queued batches until the window is full.
@@ -78,10 +82,6 @@ func (p *pipeline) flush(ctx *runtime.Context) {
 		t := p.dequeue()
 		p.flight, p.flightBytes = append(p.flight, t), p.flightBytes+t.end-t.offset
 		p.send(ctx, t.stream, t.records)
-	}
-	if len(p.flight) > 0 && !p.checking {
-		p.checking = true
-		ctx.After(checkEvery, checkDue{})
 	}
 }
 
@@ -146,12 +146,11 @@ func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 // onCheck publishes the lag, and fails the streams that have timed out. A stream that is merely late gets an empty
 // batch, to which the peer replies with a new acknowledgement or with a gap.
 func (p *pipeline) onCheck(ctx *runtime.Context) {
-	p.checking = false
 	lags, streams := make(map[stream]lag), []stream(nil)
 	for i, t := range slices.Concat(p.flight, p.queue) {
 		l, known := lags[t.stream]
 		if !known {
-			l.since, streams = t.since, append(streams, t.stream)
+			l.age, streams = ctx.Now().Sub(t.since), append(streams, t.stream)
 		}
 		if i < len(p.flight) {
 			l.sent = t.end
@@ -162,22 +161,21 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 	p.lags.Store(&lags)
 	// Probe first: a failed stream frees the window, and a probe must not follow a newer batch.
 	for _, s := range streams {
-		if l := lags[s]; l.sent != 0 && ctx.Now().Sub(l.since) > p.ackTimeout/3 {
+		if l := lags[s]; l.sent != 0 && l.age > p.ackTimeout/3 {
 			p.send(ctx, s, &messages.ReplicateRecords{
 				Header: &messages.Header{}, Volume: s.volume, Generation: s.generation, Offset: l.sent, End: l.sent,
 			})
 		}
 	}
 	for _, s := range streams {
-		if ctx.Now().Sub(lags[s].since) > p.ackTimeout {
+		if lags[s].age > p.ackTimeout {
 			p.onReply(ctx, &messages.ReplicateRecordsReply{
 				Volume: s.volume, Generation: s.generation, Node: p.peer, Error: messages.FromError(
 					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no acknowledgement in %v", p.ackTimeout)),
 			})
 		}
 	}
-	if len(streams) > 0 && !p.checking { // also after the last failure, to publish that no lag is left
-		p.checking = true
+	if p.checking = len(streams) > 0; p.checking { // also after the last failure, to publish that no lag is left
 		ctx.After(checkEvery, checkDue{})
 	}
 }

@@ -24,7 +24,7 @@ const checkEvery = 250 * time.Millisecond
 // is on another disk.
 const loneWaits = 4
 
-// pipelineWaits multiplies the timeout of a pipeline to give that of a volume, which expires only if a pipeline crashed.
+// pipelineWaits multiplies the timeout of a pipeline. A volume waits that long only if a pipeline has crashed.
 const pipelineWaits = 2
 
 // follower is another member of a primary's volume.

@@ -143,13 +143,11 @@ func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	s.source = s.round
 	volumes, req, replaced := w.cfg.Volumes, s.req, s.why != ""
 	ctx.Offload(func() any {
-		if replaced { // the replacement is already deleted, and the old copy is unchanged
-			return &settled{req: req, discarded: true}
+		var err error
+		if !replaced { // a replacement is already deleted, and the old copy stays
+			err = volumes.Drop(model.VolumeID(req.Volume), req.ReplicaGen)
 		}
-		if err := volumes.Drop(model.VolumeID(req.Volume), req.ReplicaGen); err != nil {
-			return &settled{req: req, err: err}
-		}
-		return &settled{req: req, discarded: true}
+		return &settled{req: req, discarded: err == nil, err: err}
 	})
 }
 

@@ -1,0 +1,139 @@
+package worker
+
+import (
+	"fmt"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/volume"
+)
+
+// openVolume creates a copy or reopens it at a new generation. The first member is the primary. A repeated order for a
+// volume that is still open succeeds.
+func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenVolume) {
+	if o := w.open[m.Volume]; o != nil && o.generation >= m.Generation {
+		reply := w.openReply(ctx, m, nil)
+		reply.Generation = o.generation
+		if !o.writable || o.generation != m.Generation {
+			reply.Error = messages.FromError(model.Errorf(model.CodeVolumeSealed, "open volume",
+				"volume %d was open at generation %d and is not any more", m.Volume, o.generation))
+		}
+		ctx.Send(to, reply)
+		return
+	}
+	if o := w.opening[m.Volume]; o != nil && o.req.Generation == m.Generation {
+		o.to, o.req = to, m // a retry; the reply follows when the volume is open
+		return
+	}
+	volumes, o := w.cfg.Volumes, &opening{to, m}
+	w.opening[m.Volume] = o
+	w.atDisk(ctx, func() any {
+		writer, err := openWriter(volumes, m)
+		return &volumeOpened{opening: o, writer: writer, err: err}
+	})
+}
+
+func (w *Worker) openReply(ctx *runtime.Context, m *messages.OpenVolume, err error) *messages.OpenVolumeReply {
+	return &messages.OpenVolumeReply{
+		Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
+		Node: string(ctx.Runtime().Node()), Error: messages.FromError(err),
+	}
+}
+
+func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, error) {
+	id := model.VolumeID(m.Volume)
+	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation &&
+		m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
+		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
+		if _, err := volumes.Fence(id); err != nil {
+			return nil, err
+		}
+		if err := volumes.SetAside(id, state.ReplicaGen,
+			"the cluster has given its number to a new volume"); err != nil {
+			return nil, err
+		}
+	}
+	if m.Start == 0 && !volumes.Has(id) {
+		return volumes.Create(model.Tier(m.Tier), id, m.Generation, m.ReplicaGen)
+	}
+	return volumes.Reopen(id, m.Generation, m.ReplicaGen, max(m.Start, volume.DataStart))
+}
+
+func (w *Worker) onOpened(ctx *runtime.Context, m *volumeOpened) {
+	if w.opening[m.req.Volume] == m.opening {
+		delete(w.opening, m.req.Volume)
+	}
+	if o := w.open[m.req.Volume]; m.err == nil && (o == nil || o.generation < m.req.Generation) {
+		w.spawnVolume(ctx, m)
+	}
+	w.noteDisk(ctx, m.req.Volume, m.err)
+	ctx.Send(m.to, w.openReply(ctx, m.req, m.err))
+}
+
+// Volumes must be small relative to their disk, so that rebalancing can even out disks. The minimum size keeps their
+// number low.
+const (
+	volumesPerDisk  = 64
+	leastFullVolume = 64 << 20
+)
+
+// maxVolumeBytes is the length at which a volume of this worker is full.
+func (w *Worker) maxVolumeBytes() uint64 {
+	total := w.capacity.GetTotalBytes()
+	if total == 0 {
+		return w.cfg.MaxVolumeBytes
+	}
+	return min(w.cfg.MaxVolumeBytes, max(leastFullVolume, total/volumesPerDisk))
+}
+
+func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
+	w.closeVolume(ctx, m.req.Volume)
+	self, writer, req, node := ctx.Self(), m.writer, m.req, string(ctx.Runtime().Node())
+	name := stream{req.Volume, req.Generation}.name()
+	v := &openVolume{
+		generation: req.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
+	}
+	lives, timeout, maxBytes := 0, w.cfg.AppendTimeout, w.maxVolumeBytes()
+	members := req.Members
+	if len(members) == 0 {
+		members = []string{node}
+	}
+	if members[0] == node {
+		v.followers = members[1:]
+	}
+	rt, path := ctx.Runtime(), w.cfg.Path
+	v.pid = ctx.Spawn(name, func() runtime.Actor {
+		lives++
+		vol := &Volume{
+			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
+			self: node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
+			maxBytes: maxBytes, shared: v.shared,
+		}
+		for _, other := range v.followers {
+			vol.followers = append(vol.followers, &follower{
+				node: other, pid: rt.Peer(model.NodeID(other), path+"/"+name),
+				pipeline: rt.Local(path + "/" + pipelineName(other)), watermark: vol.next,
+			})
+		}
+		if lives > 1 {
+			vol.stopped = "the volume actor failed"
+		}
+		return vol
+	})
+	w.open[m.req.Volume] = v
+	w.reconcilePipelines(ctx)
+}
+
+// name returns the name of the volume's actor, which is the same on all members.
+func (s stream) name() string { return fmt.Sprintf("volume/%d.%d", s.volume, s.generation) }
+
+// closeVolume stops the actor of a volume, if it has one.
+func (w *Worker) closeVolume(ctx *runtime.Context, id uint64) {
+	if o := w.open[id]; o != nil {
+		ctx.Stop(o.pid)
+		delete(w.open, id)
+	}
+}
