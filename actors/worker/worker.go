@@ -1,7 +1,6 @@
 package worker
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -47,6 +46,7 @@ type Config struct {
 type Worker struct {
 	cfg                  Config
 	open                 map[uint64]*openVolume
+	peers                map[string]*peer // running pipelines, by node
 	opening              map[uint64]*opening
 	capacity             *messages.CapacityReport
 	epoch                model.Epoch // highest accepted epoch; durable
@@ -72,6 +72,7 @@ type Worker struct {
 type openVolume struct {
 	generation uint64
 	pid        *actor.PID
+	followers  []string // on the primary only
 	writable   bool
 	full       bool
 	suspect    string
@@ -82,7 +83,7 @@ type openVolume struct {
 func New(cfg Config) *Worker {
 	return &Worker{
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
-		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check),
+		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
 	}
 }
 
@@ -124,6 +125,10 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onFenced(ctx, m)
 	case *messages.VolumeStopped:
 		w.onVolumeStopped(ctx, m)
+	case *actor.Terminated:
+		w.onTerminated(ctx, m)
+	case pipelinesDue:
+		w.reconcilePipelines(ctx)
 	case *messages.ReadExtent:
 		w.onReadExtent(ctx, m)
 	case *messages.ReadVolume:
@@ -195,138 +200,26 @@ func (w *Worker) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.
 			reply.More = true
 			break
 		}
-		reply.Volumes = append(reply.Volumes, w.report(&s, ctx.Now()))
+		reply.Volumes = append(reply.Volumes, w.report(&s))
 	}
 	ctx.SendBulk(to, reply)
 }
 
-func (w *Worker) report(s *volume.State, now time.Time) *messages.VolumeReport {
+func (w *Worker) report(s *volume.State) *messages.VolumeReport {
 	r := &messages.VolumeReport{
 		Volume: uint64(s.ID), Tier: uint32(s.Tier), Generation: s.Generation, ReplicaGen: s.ReplicaGen,
 		End: s.End, Watermark: s.Watermark, Fenced: s.Fenced, Sealed: s.Sealed, Damage: s.Damage,
 	}
 	if o := w.open[r.Volume]; o != nil && o.generation == s.Generation {
 		r.Writable, r.Stopped, r.Full, r.Suspect = o.writable && !s.Fenced, !o.writable, o.full, o.suspect
-		r.Followers = o.shared.lags.report(now)
+		for _, node := range o.followers {
+			l := w.lagOf(node, stream{r.Volume, o.generation})
+			r.Followers = append(r.Followers, &messages.FollowerLag{
+				Node: node, LagBytes: l.bytes, LagMs: l.age.Milliseconds(),
+			})
+		}
 	}
 	return r
-}
-
-// openVolume creates a copy or reopens it at a new generation. The first member is the primary. A repeated order for a
-// volume that is still open succeeds.
-func (w *Worker) openVolume(ctx *runtime.Context, to *actor.PID, m *messages.OpenVolume) {
-	if o := w.open[m.Volume]; o != nil && o.generation >= m.Generation {
-		reply := w.openReply(ctx, m, nil)
-		reply.Generation = o.generation
-		if !o.writable || o.generation != m.Generation {
-			reply.Error = messages.FromError(model.Errorf(model.CodeVolumeSealed, "open volume",
-				"volume %d was open at generation %d and is not any more", m.Volume, o.generation))
-		}
-		ctx.Send(to, reply)
-		return
-	}
-	if o := w.opening[m.Volume]; o != nil && o.req.Generation == m.Generation {
-		o.to, o.req = to, m // a retry; the reply follows when the volume is open
-		return
-	}
-	volumes, o := w.cfg.Volumes, &opening{to, m}
-	w.opening[m.Volume] = o
-	w.atDisk(ctx, func() any {
-		writer, err := openWriter(volumes, m)
-		return &volumeOpened{opening: o, writer: writer, err: err}
-	})
-}
-
-func (w *Worker) openReply(ctx *runtime.Context, m *messages.OpenVolume, err error) *messages.OpenVolumeReply {
-	return &messages.OpenVolumeReply{
-		Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
-		Node: string(ctx.Runtime().Node()), Error: messages.FromError(err),
-	}
-}
-
-func openWriter(volumes *volume.Store, m *messages.OpenVolume) (*volume.Writer, error) {
-	id := model.VolumeID(m.Volume)
-	if state, here := volumes.State(id); here && m.Start == 0 && m.Generation <= state.Generation &&
-		m.ReplicaGen != state.ReplicaGen && state.End > volume.DataStart {
-		// A log never reuses a volume id, so the local copy belongs to a log that the cluster has lost.
-		if _, err := volumes.Fence(id); err != nil {
-			return nil, err
-		}
-		if err := volumes.SetAside(id, state.ReplicaGen,
-			"the cluster has given its number to a new volume"); err != nil {
-			return nil, err
-		}
-	}
-	if m.Start == 0 && !volumes.Has(id) {
-		return volumes.Create(model.Tier(m.Tier), id, m.Generation, m.ReplicaGen)
-	}
-	return volumes.Reopen(id, m.Generation, m.ReplicaGen, max(m.Start, volume.DataStart))
-}
-
-func (w *Worker) onOpened(ctx *runtime.Context, m *volumeOpened) {
-	if w.opening[m.req.Volume] == m.opening {
-		delete(w.opening, m.req.Volume)
-	}
-	if o := w.open[m.req.Volume]; m.err == nil && (o == nil || o.generation < m.req.Generation) {
-		w.spawnVolume(ctx, m)
-	}
-	w.noteDisk(ctx, m.req.Volume, m.err)
-	ctx.Send(m.to, w.openReply(ctx, m.req, m.err))
-}
-
-// Volumes must be small relative to their disk, so that rebalancing can even out disks. The minimum size keeps their
-// number low.
-const (
-	volumesPerDisk  = 64
-	leastFullVolume = 64 << 20
-)
-
-// maxVolumeBytes is the length at which a volume of this worker is full.
-func (w *Worker) maxVolumeBytes() uint64 {
-	total := w.capacity.GetTotalBytes()
-	if total == 0 {
-		return w.cfg.MaxVolumeBytes
-	}
-	return min(w.cfg.MaxVolumeBytes, max(leastFullVolume, total/volumesPerDisk))
-}
-
-func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
-	if old := w.open[m.req.Volume]; old != nil {
-		ctx.Stop(old.pid)
-	}
-	self, writer, req, node := ctx.Self(), m.writer, m.req, string(ctx.Runtime().Node())
-	name := fmt.Sprintf("volume/%d.%d", req.Volume, req.Generation)
-	v := &openVolume{
-		generation: req.Generation, writable: true, shared: &shared{busyNs: &w.load.volumesNs, syncs: &w.syncs},
-	}
-	lives, timeout, maxBytes := 0, w.cfg.AppendTimeout, w.maxVolumeBytes()
-	members := req.Members
-	if len(members) == 0 {
-		members = []string{node}
-	}
-	var pids []*actor.PID
-	for _, other := range members[1:] {
-		pids = append(pids, ctx.Runtime().Peer(model.NodeID(other), w.cfg.Path+"/"+name))
-	}
-	v.pid = ctx.Spawn(name, func() runtime.Actor {
-		lives++
-		vol := &Volume{
-			worker: self, writer: writer, id: req.Volume, generation: req.Generation, tier: model.Tier(req.Tier),
-			maxBytes: maxBytes,
-			self:     node, primary: members[0], lone: len(members) == 1, ackTimeout: timeout, next: writer.End(),
-			shared: v.shared,
-		}
-		if members[0] == node {
-			for i, pid := range pids {
-				vol.followers = append(vol.followers, &follower{node: members[1+i], pid: pid, watermark: writer.End()})
-			}
-		}
-		if lives > 1 {
-			vol.stopped = "the volume actor failed"
-		}
-		return vol
-	})
-	w.open[m.req.Volume] = v
 }
 
 // fenceVolume blocks further appends of this generation, and replies with the copy's watermark and digest.
@@ -350,8 +243,7 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 
 func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
 	if o := w.open[m.req.Volume]; o != nil && o.generation == m.req.Generation {
-		ctx.Stop(o.pid)
-		delete(w.open, m.req.Volume)
+		w.closeVolume(ctx, m.req.Volume)
 	}
 	w.noteDisk(ctx, m.req.Volume, m.err)
 	state, _ := w.cfg.Volumes.State(model.VolumeID(m.req.Volume))
@@ -372,6 +264,7 @@ func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 			w.diskFailed(ctx, m.Volume, m.Cause)
 		}
 	}
+	w.reconcilePipelines(ctx)
 	if !m.Full {
 		// Not a warning: another volume takes its place, and any underlying failure is logged separately.
 		ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
