@@ -8,6 +8,7 @@ import (
 	"tiercel/actors/master/compaction"
 	"tiercel/actors/master/coordinator"
 	"tiercel/actors/master/membership"
+	"tiercel/actors/master/placement"
 	"tiercel/actors/master/quotas"
 	"tiercel/actors/master/repair"
 	"tiercel/actors/runtime"
@@ -23,12 +24,15 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
 		return master.New([]master.Child{
+			child(PlacementPath, func() runtime.Actor { // first, so that no request to it is lost
+				return placement.New(placement.Config{MembershipPath: MembershipPath, CompareEvery: t.opt.ReportEvery})
+			}),
 			child(CoordinatorPath, t.coordinator(term, election)),
 			child(MembershipPath, t.membership(term)),
 			child(RepairPath, func() runtime.Actor {
 				return repair.New(repair.Config{
 					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
+					PlacementPath: PlacementPath, WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
 				})
 			}),
 			child(QuotasPath, func() runtime.Actor {
@@ -38,6 +42,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 				return compaction.New(compaction.Config{
 					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
 					WorkerPath: WorkerPath, RepairPath: RepairPath, GatewayPath: GatewayPath, VolumePath: volumePath,
+					PlacementPath: PlacementPath,
 				})
 			}),
 			child(ArchivePath, func() runtime.Actor {
@@ -62,8 +67,7 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 			MaxClusterVersion: uint64(opt.Knows),
 		},
 		LogPath: LogPath, CatalogPath: CatalogPath, WorkerPath: WorkerPath, MemberPath: MemberPath,
-		MembershipPath: MembershipPath, RepairPath: RepairPath, CompactionPath: CompactionPath,
-		ArchivePath: ArchivePath,
+		MembershipPath: MembershipPath, RepairPath: RepairPath, PlacementPath: PlacementPath, ArchivePath: ArchivePath,
 		Bootstrap: &messages.Bootstrap{
 			ClusterId: string(id.ClusterID), ReplicationFactor: opt.ReplicationFactor, Tiers: tier.DefaultRows(),
 			ClusterVersion: opt.Knows, IdempotencyKeysPerTenant: opt.IdempotencyKeys, Failover: opt.Failover,
@@ -81,7 +85,7 @@ func (t *tree) membership(term uint64) runtime.Producer {
 		Generation: id.Generation, Term: term, RaftID: id.RaftID,
 		LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath, CoordinatorPath: CoordinatorPath,
 		HeartbeatInterval: opt.HeartbeatInterval, BrakeShare: opt.BrakeShare, HandOverAfter: opt.HandOverAfter,
-		LicenseKeys: opt.LicenseKeys,
+		LicenseKeys: opt.LicenseKeys, PlacementPath: PlacementPath,
 	}
 	return func() runtime.Actor { return membership.New(cfg) }
 }

@@ -106,6 +106,7 @@ const (
 	CompactionPath  = MasterPath + "/compactor"
 	QuotasPath      = MasterPath + "/bursar"
 	ArchivePath     = MasterPath + "/archivist"
+	PlacementPath   = MasterPath + "/placement"
 )
 
 // Start spawns the tree of a node. The runtime's node and incarnation must be

@@ -4915,7 +4915,7 @@ func (x *CapacityReport) GetSlowDisks() []string {
 	return nil
 }
 
-// Coordinator -> membership and repair: workers whose disk is much slower than the others.
+// Placement -> membership: workers whose disk is much slower than the others.
 type SlowDisks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -7805,7 +7805,7 @@ func (x *Heartbeat) GetClockUnixMs() int64 {
 	return 0
 }
 
-// Membership -> coordinator: the median round-trip time from a worker to its peers.
+// Membership -> placement: the median round-trip time from a worker to its peers.
 type WorkerLatency struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`

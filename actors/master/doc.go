@@ -3,6 +3,7 @@
 //
 //   - coordinator admits writes, passes commands to the log, keeps volumes open
 //   - membership receives heartbeats, admits nodes, chooses voters and the next master
+//   - placement owns the workers' scores, and serves volume creation, repair and explain
 //   - repair starts and leads the jobs that make, move and check copies, and grants their bandwidth
 //   - compaction empties volumes that are mostly deleted content
 //   - quotas manages the limits of tenants

@@ -42,6 +42,12 @@ func (c *Context) Request(to *actor.PID, msg proto.Message) {
 	}
 }
 
+// Forward sends msg to an actor of this node, whose reply goes to the sender of the current message.
+func (c *Context) Forward(to *actor.PID, msg proto.Message) {
+	c.trace(c.Sender(), msg, false) // ends this actor's span
+	c.inner.RequestWithCustomSender(to, msg, c.Sender())
+}
+
 // Reply sends msg to the sender of the current message. It does nothing if there is no sender.
 func (c *Context) Reply(msg proto.Message) { c.Send(c.inner.Sender(), msg) }
 

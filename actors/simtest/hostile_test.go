@@ -35,6 +35,7 @@ func targets(p *probe) []string {
 	out := []string{
 		"node", "node/member", "node/log", "node/catalog", actors.WorkerPath, actors.GatewayPath, "node/master",
 		"node/master/coordinator", "node/master/controller", "node/master/foreman", "node/master/compactor",
+		"node/master/placement",
 		"node/master/bursar", "node/master/archivist", "nobody", "",
 	}
 	for _, v := range p.story.catalogAt(0).Volumes() {

@@ -22,11 +22,11 @@ type Space struct {
 	Squeezed map[string]bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
-	Disks   map[string]*messages.CapacityReport // by worker
+	Workers map[string]*messages.WorkerView // by node
 }
 
 func (s *Space) shortfall(node string, freeing int64) uint64 {
-	return placement.Shortfall(s.Disks[node], s.Settings.GetFullUsedShare(), freeing)
+	return placement.Shortfall(s.Workers[node].GetReport(), s.Settings.GetFullUsedShare(), freeing)
 }
 
 // Short reports whether the disk of a worker is short of space.
@@ -77,7 +77,7 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 	if row.State == messages.VolumeState_OPEN {
 		var disk uint64
 		for _, m := range row.Members {
-			disk = max(disk, s.Disks[m.Node].GetTotalBytes())
+			disk = max(disk, s.Workers[m.Node].GetReport().GetTotalBytes())
 		}
 		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
@@ -96,7 +96,7 @@ func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
 		}
 		for _, m := range row.Members {
 			// A download will end. It is no reason to evict more files, unless tier 1 is about to be rejected.
-			if d := s.Disks[m.Node]; !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
+			if d := s.Workers[m.Node].GetReport(); !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
 				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes)) {
 				freeing[m.Node] += int64(deadBytes(row))
 			}

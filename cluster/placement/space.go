@@ -22,13 +22,14 @@ const presentFor = 10 * time.Second
 // Present reports whether the worker has reported its disk lately. It is false for a nil Space.
 func (s *Space) Present(now time.Time) bool { return s != nil && now.Sub(s.At) < presentFor }
 
-// WorkerOf describes a worker to placement by its row and its space, which may be nil. It clears the disk type and the
+// WorkerOf describes a worker to placement by its row and its view, which may be nil. It clears the disk type and the
 // datacenter if the licence does not cover placement by them.
-func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.ClusterRow) Worker {
+func WorkerOf(node string, row *messages.WorkerRow, v *messages.WorkerView, cluster *messages.ClusterRow) Worker {
 	grant := license.Of(cluster.GetLicense())
 	w := Worker{
 		Node: node, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
-		Draining: row.Draining,
+		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
+		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
 	}
 	if !grant.Has(license.DiskPlacement) {
 		w.DiskType = ""
@@ -36,13 +37,13 @@ func WorkerOf(node string, row *messages.WorkerRow, s *Space, cluster *messages.
 	if !grant.Has(license.CrossDC) {
 		w.DC = ""
 	}
-	if s == nil {
+	r := v.GetReport()
+	if r == nil {
 		return w
 	}
-	r := s.Report
 	w.Known, w.Free, w.Total, w.Failing = true, r.FreeBytes, r.TotalBytes, r.Failing
 	if r.AcceptsWrites {
-		w.Writable = r.WritableBytes - min(r.WritableBytes, s.Granted)
+		w.Writable = r.WritableBytes - min(r.WritableBytes, v.GrantedBytes)
 	}
 	w.ReadOnlyShare = cluster.GetSettings().GetReadOnlyUsedShare()
 	w.Low = r.WritableBytes < RoomForVolume(r.TotalBytes)
@@ -72,12 +73,18 @@ func ShortOfSpace(r *messages.CapacityReport) bool {
 	return r.Failing == "" && r.TotalBytes > 0 && r.WritableBytes < RoomForVolume(r.TotalBytes)
 }
 
-// WeightsOf returns the weights that the settings have, or the default ones if those are invalid.
-func WeightsOf(s *messages.Settings) Weights {
+// WeightsOf returns the weights in the settings or in a ScoreWorkersReply, or the default ones if those are invalid.
+func WeightsOf(s interface {
+	GetWeightFree() float64
+	GetWeightDisk() float64
+	GetWeightLoad() float64
+	GetWeightLatency() float64
+},
+) Weights {
 	w := Weights{
 		Free: s.GetWeightFree(), Disk: s.GetWeightDisk(), Load: s.GetWeightLoad(), Latency: s.GetWeightLatency(),
 	}
-	if s == nil || w.Check() != nil {
+	if w.Check() != nil {
 		return DefaultWeights()
 	}
 	return w

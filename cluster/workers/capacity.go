@@ -72,7 +72,7 @@ func (v *View) nameDisk(sum *messages.CapacityReport, node string, r *messages.C
 		1-float64(r.FreeBytes)/float64(r.TotalBytes) >= warn {
 		sum.BeyondWarning = append(sum.BeyondWarning, node)
 	}
-	if slow := v.Slow.Reason(node); slow != "" && len(sum.SlowDisks) < MaxNamed {
+	if slow := v.Scores[node].GetSlow(); slow != "" && len(sum.SlowDisks) < MaxNamed {
 		sum.SlowDisks = append(sum.SlowDisks, node+" ("+slow+")")
 	}
 	if r.Failing != "" && len(sum.FailingDisks) < MaxNamed {

@@ -63,7 +63,7 @@ var layers = []layer{
 			"cluster", "messages", "store", "actors/runtime/.", "actors/master/propose",
 			"actors/master/coordinator/volumes",
 		},
-		tests: []string{"actors/runtime", "actors/master/mastertest"}, outside: anyModule,
+		tests: []string{"actors/runtime", "actors/master/mastertest", "actors/master/placement"}, outside: anyModule,
 	},
 	{dir: "actors/links", may: []string{"cluster", "messages", "internal/multipart"}, outside: anyModule},
 	{

@@ -21,6 +21,7 @@ type Config struct {
 	// Paths, the same on every node.
 	CatalogPath     string
 	CoordinatorPath string
+	PlacementPath   string
 	WorkerPath      string
 	GatewayPath     string                                 // knows the pins of readers
 	RepairPath      string                                 // grants bandwidth
@@ -67,7 +68,6 @@ func New(cfg Config) *Compactor {
 	return &Compactor{
 		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
-		space:   rules.Space{Disks: make(map[string]*messages.CapacityReport)},
 		readers: readers{nodes: make(map[string]*pinsOf)},
 	}
 }
@@ -84,8 +84,9 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onLookup(ctx, m)
 	case *messages.CommitReply:
 		c.OnOutcomes(ctx, m)
-	case *messages.CapacityReport:
-		c.space.Disks[m.Node] = m
+	case *messages.ScoreWorkersReply:
+		c.space.Workers = m.Workers
+		c.readRows(ctx)
 	case *messages.ListPinsReply:
 		c.onPins(ctx, m)
 	case *messages.BandwidthGranted:
@@ -113,7 +114,7 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	ctx.After(pause, due{})
 	c.Expire(ctx.Now())
 	c.sweep(ctx)
-	c.readRows(ctx)
+	ctx.Request(ctx.Runtime().Local(c.cfg.PlacementPath), &messages.ScoreWorkers{})
 }
 
 func (c *Compactor) readRows(ctx *runtime.Context) {

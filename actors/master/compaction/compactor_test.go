@@ -45,7 +45,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	d.cfg = Config{
 		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "rows", CoordinatorPath: "coordinator",
-		WorkerPath: "worker", GatewayPath: "gateway", RepairPath: "repair",
+		WorkerPath: "worker", GatewayPath: "gateway", RepairPath: "repair", PlacementPath: "placement",
 		VolumePath: func(v, g uint64) string { return fmt.Sprintf("volume-%d.%d", v, g) },
 	}
 	d.Status.Volumes = []*messages.VolumeRow{
@@ -68,6 +68,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Spawn("m", "rows", d.rows)
 	d.Spawn("m", "coordinator", d.commits)
 	d.Spawn("m", "repair", d.repair)
+	d.Spawn("m", "placement", func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
 	d.Spawn("w-1", "worker", d.worker("w-1"))
 	d.Spawn("w-2", "worker", d.worker("w-2"))
 	d.Spawn("w-1", "volume-9.4", d.primary)

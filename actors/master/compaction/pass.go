@@ -92,7 +92,7 @@ func (c *Compactor) windowBytes() uint64 {
 	window := uint64(passBytes)
 	for _, node := range c.nodes {
 		if c.isShort(node) {
-			window = min(window, placement.CompactionRoom(c.space.Disks[node])/4)
+			window = min(window, placement.CompactionRoom(c.space.Workers[node].GetReport())/4)
 		}
 	}
 	return window

@@ -27,9 +27,9 @@ type Config struct {
 	CatalogPath    string
 	WorkerPath     string
 	MemberPath     string
-	MembershipPath string // gets slow disks and the lag of copies
-	RepairPath     string // gets the reports of disks, slow disks and damaged copies
-	CompactionPath string // gets the reports of disks
+	MembershipPath string // gets the lag of copies
+	RepairPath     string // gets the lag of copies, and damaged copies
+	PlacementPath  string // gets the reports of disks, and scores the workers
 	ArchivePath    string // gets the log index that the journal should cover soon
 	// Bootstrap is logged once, by the first master of a cluster.
 	Bootstrap      *messages.Bootstrap
@@ -63,10 +63,9 @@ type Coordinator struct {
 	reason        string // why it is not ready
 	// newcomers is true after a worker has reported for the first time, until the next round.
 	newcomers bool
-	latencies map[string][]*messages.PeerLatency // that each worker has measured to its peers
-	standby   *messages.StandbyMatch             // nil: the log has not answered yet
-	held      []*messages.CommitOutcome          // outcomes that wait for the standby
-	newest    uint64                             // highest log index known to be applied on this node
+	standby   *messages.StandbyMatch    // nil: the log has not answered yet
+	held      []*messages.CommitOutcome // outcomes that wait for the standby
+	newest    uint64                    // highest log index known to be applied on this node
 	quotas    quotas
 	shipped   journaled
 	expiry    expiry
@@ -75,7 +74,6 @@ type Coordinator struct {
 	raised    uint32                   // cluster version that this master has logged; Cluster shows it a round later
 	freedAt   uint64                   // log index of the newest command of a client that may have left dead space
 
-	slowNodes []string // nodes with a slow disk, by the newest comparison
 	// wrongClocks are warnings about the clocks of nodes.
 	wrongClocks []string
 }
@@ -93,13 +91,14 @@ const newcomersPause = 100 * time.Millisecond
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{
 		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
-		latencies: make(map[string][]*messages.PeerLatency), usable: make(map[model.Tier][]placement.Open),
+		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant), quotas: newQuotas(),
 		fullSince: make(map[writeClass]time.Time),
 	}
 	c.volumes = volumes.New(volumes.Config{
 		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath,
-		RepairPath: cfg.RepairPath, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick,
+		RepairPath: cfg.RepairPath, PlacementPath: cfg.PlacementPath, PerTier: cfg.VolumesOpen,
+		ReconcileTick: cfg.ReconcileTick,
 	}, c.View, c)
 	return c
 }
@@ -129,10 +128,6 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), m)
 	case *messages.ExplainPlacement:
 		c.onExplainPlacement(ctx, m)
-	case *messages.WorkerLatency:
-		c.Latency[m.Node] = time.Duration(m.Micros) * time.Microsecond
-		c.latencies[m.Node] = m.Ways
-		ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), m)
 	case *messages.JournalCovers:
 		c.onJournalCovers(m)
 	case *messages.StandbyMatch:
@@ -171,9 +166,7 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
 	old := c.Space[m.Node]
 	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
-	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), m)
-	ctx.Send(ctx.Runtime().Local(c.cfg.CompactionPath), m)
-	c.Suspects.MarkAlive(m.Node, ctx.Now())
+	ctx.Send(ctx.Runtime().Local(c.cfg.PlacementPath), m)
 	for _, open := range c.usable {
 		for i := range open {
 			if slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -56,6 +58,21 @@ func (c *Coordinator) grant(
 			"no volume of tier %d takes writes at the moment; one is being opened", item.Tier))
 	}
 	return g
+}
+
+// onExplainPlacement adds to a request which volume the write would get, and leaves the answer to the placement actor.
+func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.ExplainPlacement) {
+	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.volumes.Newest()}
+	usable := c.usable[model.Tier(m.Tier)]
+	for _, o := range usable {
+		e.Usable = append(e.Usable, o.Volume)
+	}
+	slices.Sort(e.Usable)
+	fit, _ := c.withRoom(usable, &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes})
+	if i, ok := placement.Choose(fit, nil); ok {
+		e.Chosen = c.grants[fit[i].Volume].replicas
+	}
+	ctx.Forward(ctx.Runtime().Local(c.cfg.PlacementPath), e)
 }
 
 // SetUsable replaces the list of volumes that take writes. It keeps the outstanding bytes of each.

@@ -14,7 +14,6 @@ func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	old := ctx.Now().Add(-propose.Timeout)
 	maps.DeleteFunc(c.proposals, func(_ uint64, p *proposal) bool { return p.since.Before(old) })
 	c.maintainQuotas(ctx)
-	c.detectSlowDisks(ctx)
 	c.raiseVersion(ctx)
 	c.volumes.Reconcile(ctx)
 }

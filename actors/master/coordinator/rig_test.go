@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"tiercel/actors/master/mastertest"
+	"tiercel/actors/master/placement"
+	"tiercel/actors/runtime"
 )
 
 // rig is a coordinator in a simulated world.
@@ -14,9 +16,13 @@ type rig struct {
 }
 
 func newRig(t *testing.T, workers int) *rig {
-	return &rig{Rig: mastertest.New(t, workers), cfg: Config{
+	r := &rig{Rig: mastertest.New(t, workers), cfg: Config{
 		Term: mastertest.Term, Generation: mastertest.Generation, LogPath: "log", CatalogPath: "catalog",
-		WorkerPath: "worker", MemberPath: "member",
+		WorkerPath: "worker", MemberPath: "member", PlacementPath: "placement",
 		VolumesOpen: 1, HashEvery: 1 << 40, ReconcileTick: time.Second, MasterInterval: 100 * time.Millisecond,
 	}}
+	r.Start("m", "placement", func() runtime.Actor {
+		return placement.New(placement.Config{MembershipPath: "membership", CompareEvery: time.Second})
+	})
+	return r
 }

@@ -51,7 +51,7 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 		ms.register(ctx, m.Node, m.Worker)
 	}
 	if micros := median(m.Latency); micros > 0 {
-		ctx.Send(ctx.Runtime().Local(ms.cfg.CoordinatorPath),
+		ctx.Send(ctx.Runtime().Local(ms.cfg.PlacementPath),
 			&messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
 	}
 	if m.Capacity.GetFailing() != "" {

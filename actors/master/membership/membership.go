@@ -27,6 +27,7 @@ type Config struct {
 	CatalogPath       string
 	MemberPath        string
 	CoordinatorPath   string
+	PlacementPath     string
 	HeartbeatInterval time.Duration // of workers
 	BrakeShare        float64       // the storm brake engages if this share of the workers is missing at once
 	LicenseKeys       signed.Keys   // public keys that verify licences

@@ -23,6 +23,7 @@ type Config struct {
 	// Paths, the same on every node.
 	CatalogPath     string
 	CoordinatorPath string
+	PlacementPath   string
 	WorkerPath      string
 	ReconcileTick   time.Duration // between two reads of the catalog
 }
@@ -30,15 +31,13 @@ type Config struct {
 // Repair is the actor.
 type Repair struct {
 	propose.Proposer
-	cfg     Config
-	lookup  uint64                       // number of the newest lookup in the catalog
-	status  *messages.ClusterStatusReply // its newest answer; nil before the first
-	rows    map[uint64]*messages.VolumeRow
-	output  replication.Output // of the newest plan
-	space   map[string]*placement.Space
-	behind  map[string]int // by node: how many more capacity reports may be outdated
-	latency map[string]time.Duration
-	slow    []string // nodes whose disk is much slower than the others
+	cfg    Config
+	lookup uint64                       // number of the newest lookup in the catalog
+	status *messages.ClusterStatusReply // its newest answer; nil before the first
+	rows   map[uint64]*messages.VolumeRow
+	output replication.Output          // of the newest plan
+	scores *messages.ScoreWorkersReply // the newest; nil before the first
+	behind map[string]time.Time        // by node: when its copies changed, until its disk report is sure to show that
 
 	copies           map[replication.Copy]*copying // settles under way
 	failed           map[replication.Copy]*failure
@@ -91,8 +90,6 @@ const (
 	restTicks = 5
 	// verifiedTicks is the number of ticks for which a copy that was read counts as sound.
 	verifiedTicks = 5
-	// reportsBehind is how many capacity reports of a worker may have been on the way when its copies changed.
-	reportsBehind = 2
 	// orderAgain is the timeout after which an unanswered order is repeated.
 	orderAgain = 10 * time.Second
 	// copiesPerWorker and copiesInAll bound the copies in progress.
@@ -105,8 +102,7 @@ const (
 // New makes the actor.
 func New(cfg Config) *Repair {
 	return &Repair{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, space: make(map[string]*placement.Space),
-		behind: make(map[string]int), latency: make(map[string]time.Duration),
+		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, behind: make(map[string]time.Time),
 		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), changing: make(map[uint64]time.Time),
 		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally),
@@ -128,13 +124,8 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onLookup(ctx, m)
 	case *messages.CommitReply:
 		r.OnOutcomes(ctx, m)
-	case *messages.CapacityReport:
-		r.space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
-		r.behind[m.Node] = max(0, r.behind[m.Node]-1)
-	case *messages.SlowDisks:
-		r.slow = m.Nodes
-	case *messages.WorkerLatency:
-		r.latency[m.Node] = time.Duration(m.Micros) * time.Microsecond
+	case *messages.ScoreWorkersReply:
+		r.onScores(ctx, m)
 	case *messages.SettleVolumeReply:
 		r.onSettled(ctx, m)
 	case *messages.VerifyCopyReply:
@@ -167,8 +158,21 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 func (r *Repair) onDue(ctx *runtime.Context) {
 	ctx.After(r.cfg.ReconcileTick, due{})
 	r.Expire(ctx.Now())
+	ctx.Request(ctx.Runtime().Local(r.cfg.PlacementPath), &messages.ScoreWorkers{})
+}
+
+// onScores starts a plan. A disk report that arrived within a tick of a change may have been measured before it.
+func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreWorkersReply) {
+	r.scores = m
+	maps.DeleteFunc(r.behind, func(node string, changed time.Time) bool {
+		age := time.Duration(m.Workers[node].GetReportAgeMicros()) * time.Microsecond
+		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
+	})
 	r.readCatalog(ctx)
 }
+
+// reached reports whether a worker has reported its disk recently.
+func (r *Repair) reached(node string) bool { return r.scores.GetWorkers()[node].GetReached() }
 
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
@@ -243,7 +247,7 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	in := replication.Input{
 		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
 		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
-		Weights:           placement.WeightsOf(r.status.Cluster.Settings), Jobs: r.remembered(now),
+		Weights:           placement.WeightsOf(r.scores), Jobs: r.remembered(now),
 		Settings: r.status.Cluster.Settings,
 		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
@@ -263,13 +267,8 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	}
 	for i, node := range r.status.WorkerNodes {
 		row := r.status.Workers[i]
-		w := replication.Worker{Worker: placement.WorkerOf(node, row, r.space[node], r.cluster())}
-		w.Reached = r.space[node].Present(now)
-		w.Latency, w.HasLatency = r.latency[node]
-		w.Outdated = r.behind[node] > 0
-		if slices.Contains(r.slow, node) {
-			w.Slow = "its disk is much slower than the others"
-		}
+		w := replication.Worker{Worker: placement.WorkerOf(node, row, r.scores.GetWorkers()[node], r.cluster())}
+		_, w.Outdated = r.behind[node]
 		if t := row.Transitions; len(t) > 0 {
 			w.ChangedAt = t[len(t)-1].Index
 		}

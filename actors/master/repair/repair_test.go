@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/master/mastertest"
+	"tiercel/actors/master/placement"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -38,7 +39,7 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 	}
 	y.cfg = Config{
 		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "catalog",
-		CoordinatorPath: "coordinator", WorkerPath: "worker", ReconcileTick: time.Second,
+		CoordinatorPath: "coordinator", PlacementPath: "placement", WorkerPath: "worker", ReconcileTick: time.Second,
 	}
 	y.Status.Cluster.Settings = &messages.Settings{}
 	y.Status.Cluster.NextVolume, y.Status.Cluster.NextReplicaGen = 100, 1000
@@ -48,6 +49,12 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 		}
 	}
 	y.Spawn("m", "coordinator", y.commits)
+	y.Start("m", "placement", func() runtime.Actor {
+		return placement.New(placement.Config{MembershipPath: "membership", CompareEvery: time.Second})
+	})
+	master := y.World.Node("m").Runtime().(runtime.Host)
+	master.System().Root.Send(master.Local("placement"),
+		&messages.ScoreWorkers{Round: &messages.VolumeRound{Status: y.Status}})
 	y.Start("m", "repair", func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
 		y.send(node, &messages.CapacityReport{
@@ -89,13 +96,17 @@ func (y *repairRig) worker(ctx *runtime.Context, node string, msg any) {
 	}
 }
 
-// send sends something to repair as a worker.
+// send sends something as a worker: a disk report to placement, all else to repair.
 func (y *repairRig) send(node string, msg proto.Message) {
 	if node == "m" {
 		return
 	}
 	host := y.World.Node(model.NodeID(node)).Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", "repair"), msg, host.Local("worker"))
+	to := "repair"
+	if _, ok := msg.(*messages.CapacityReport); ok {
+		to = "placement"
+	}
+	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local("worker"))
 }
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.

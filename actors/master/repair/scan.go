@@ -86,7 +86,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 			return m.Unreported || m.Verified || !m.Damaged && m.Job == 0 && !m.Absent
 		})
 		sources := slices.DeleteFunc(slices.Clone(row.Members), func(m *messages.VolumeMember) bool {
-			return !r.space[m.Node].Present(now) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
+			return !r.reached(m.Node) || !m.Verified && (!damaged || !m.Damaged || m.Absent)
 		})
 		if len(sources) == 0 {
 			continue

@@ -64,7 +64,7 @@ func (r *Repair) driveScrub(ctx *runtime.Context, j *messages.JobRow) {
 			continue
 		}
 		waiting++
-		if !r.space[node].Present(ctx.Now()) { // this master is new and has no report of it yet
+		if !r.reached(node) { // this master is new and has no report of it yet
 			found = append(found, node+" has not reported to this master yet")
 			continue
 		}

@@ -67,7 +67,7 @@ func (r *Repair) changeMembers(
 				"step", s.Kind.String(), "job", change.Job, "cause", s.Why)
 			if remove != nil {
 				delete(r.copies, replication.Copy{Volume: volume, Node: remove.Node})
-				r.behind[remove.Node] = reportsBehind
+				r.behind[remove.Node] = ctx.Now()
 			}
 			if remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
 				r.drop(ctx, remove.Node, volume, remove.ReplicaGen, false, s.Why)
@@ -181,7 +181,7 @@ func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) 
 		default:
 			delete(r.failed, key)
 			if c.job != 0 { // otherwise the copy was written in place, and its space is already counted
-				r.behind[m.Node] = reportsBehind
+				r.behind[m.Node] = ctx.Now()
 			}
 			r.count(key, c)
 			r.readCatalog(ctx)
@@ -319,5 +319,5 @@ func (r *Repair) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 			"error", m.Error.Message)
 		return
 	}
-	r.behind[m.Node] = reportsBehind
+	r.behind[m.Node] = ctx.Now()
 }

@@ -35,7 +35,7 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 	now := ctx.Now()
 	for i, node := range r.status.WorkerNodes {
 		state := r.status.Workers[i].State
-		if state != messages.WorkerState_HEALTHY || !r.space[node].Present(now) {
+		if state != messages.WorkerState_HEALTHY || !r.reached(node) {
 			continue
 		}
 		s := r.sweeps[node]

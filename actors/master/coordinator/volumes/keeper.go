@@ -18,6 +18,7 @@ type Config struct {
 	WorkerPath     string
 	MembershipPath string // gets the lag of copies, like RepairPath
 	RepairPath     string
+	PlacementPath  string
 	PerTier        int           // number of usable volumes
 	ReconcileTick  time.Duration // between two reports of a worker's disk
 }
@@ -76,6 +77,8 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumesReply:
 		k.onReport(ctx, m)
+	case *messages.ScoreWorkersReply:
+		k.finishRound(ctx, m)
 	case roundDue:
 		k.onRoundDue(ctx, m)
 	case *messages.OpenVolumeReply:
@@ -98,17 +101,17 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 		k.round = nil
 		return
 	}
-	k.round.rows = status.Volumes
+	k.round.status, k.round.rows = status, status.Volumes
 	k.replicaGens = make(map[replicaKey]uint64)
 	k.requestReports(ctx)
 }
 
-// Newest returns the open volumes and the workers as of the newest round; ok is false before the first one has ended.
-func (k *Keeper) Newest() (rows []*messages.VolumeRow, seen []rules.Worker, ok bool) {
+// Newest returns the newest round that has ended, or nil.
+func (k *Keeper) Newest() *messages.VolumeRound {
 	if k.last == nil {
-		return nil, nil, false
+		return nil
 	}
-	return k.last.rows, k.workers(k.last), true
+	return k.last.collected
 }
 
 // header carries the epoch with every order to a worker.

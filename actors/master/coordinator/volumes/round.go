@@ -18,12 +18,15 @@ import (
 type round struct {
 	number   uint64
 	since    time.Time
+	status   *messages.ClusterStatusReply
 	rows     []*messages.VolumeRow
 	most     bool                                         // most workers have answered
 	expected map[string]bool                              // workers whose answer is waited for
 	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
 	// workers that were not asked: they have no open volume, and have reported their disk lately
 	skipped map[string]bool
+	// collected is set when the round stops taking reports and waits for the scores.
+	collected *messages.VolumeRound
 }
 
 // ended is a step that has ended.
@@ -35,7 +38,7 @@ type ended struct {
 const (
 	// actionTimeout bounds the wait for one step; repeating a step is harmless.
 	actionTimeout = 10 * time.Second
-	// reportTimeout bounds the wait for workers that do not answer.
+	// reportTimeout bounds the wait for workers that do not answer, and for the scores.
 	reportTimeout = 300 * time.Millisecond
 	// reportLinger bounds the wait for the others once most have answered.
 	reportLinger = 100 * time.Millisecond
@@ -46,18 +49,11 @@ const (
 
 type roundDue struct{ number uint64 }
 
-// suspect keeps a worker from new volumes for a while (docs/design.md "Suspicion"). by is the worker that complained
-// about it; empty: this master.
+// suspect reports a failed worker to the placement actor. by is the worker that complained; empty: this master.
 func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
-	i, found := slices.BinarySearch(k.Nodes, node)
-	if !found || k.Rows[i].State == messages.WorkerState_LEFT {
-		return
-	}
-	if pause := k.Suspects.Suspect(node, by, reason, ctx.Now()); pause > 0 {
-		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. "+
-			"If this recurs, check that the reporting worker can reach it",
-			"worker", node, "address", k.Rows[i].Address, "said_by", cmp.Or(by, string(ctx.Runtime().Node())),
-			"reason", reason, "pause", pause)
+	if i, found := slices.BinarySearch(k.Nodes, node); found && k.Rows[i].State != messages.WorkerState_LEFT {
+		ctx.Send(ctx.Runtime().Local(k.cfg.PlacementPath),
+			&messages.SuspectWorker{Node: node, Address: k.Rows[i].Address, By: by, Reason: reason})
 	}
 }
 
@@ -112,7 +108,7 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), req)
 	}
 	if asked == 0 {
-		k.finishRound(ctx)
+		k.requestScores(ctx)
 		return
 	}
 	ctx.After(reportTimeout, roundDue{k.round.number})
@@ -133,7 +129,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	if m.Capacity != nil && k.Space[m.Node] == nil {
 		k.Space[m.Node] = &placement.Space{Report: m.Capacity, At: ctx.Now()}
 	}
-	if k.round == nil || k.round.reports == nil || m.Header.GetRequest() != k.round.number {
+	if k.round == nil || k.round.reports == nil || k.round.collected != nil || m.Header.GetRequest() != k.round.number {
 		return
 	}
 	reports := make(map[uint64]*messages.VolumeReport, len(m.Volumes))
@@ -144,7 +140,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	delete(k.round.expected, m.Node)
 	switch answered := len(k.round.reports); {
 	case len(k.round.expected) == 0:
-		k.finishRound(ctx)
+		k.requestScores(ctx)
 	case !k.round.most && answered > len(k.round.expected):
 		// The others should answer soon, or are down.
 		k.round.most = true
@@ -152,7 +148,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	}
 }
 
-// onRoundDue continues without the workers that did not answer.
+// onRoundDue continues without the workers that did not answer, or repeats the request for scores.
 func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	if k.round == nil || k.round.number != m.number || k.round.reports == nil {
 		return
@@ -160,18 +156,40 @@ func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	for node := range k.round.expected {
 		k.silent[node] = true
 	}
-	k.finishRound(ctx)
+	clear(k.round.expected)
+	k.requestScores(ctx)
+}
+
+// requestScores ends the collection of reports, and passes them to the placement actor.
+func (k *Keeper) requestScores(ctx *runtime.Context) {
+	r := k.round
+	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.WorkerView, len(k.Nodes))}
+	for _, node := range k.Nodes {
+		if s := cmp.Or(k.Space[node], &placement.Space{}); r.reports[node] != nil || r.skipped[node] {
+			r.collected.Reached[node] = &messages.WorkerView{Report: s.Report, GrantedBytes: s.Granted}
+		}
+	}
+	ctx.Request(ctx.Runtime().Local(k.cfg.PlacementPath), &messages.ScoreWorkers{Request: r.number, Round: r.collected})
+	ctx.After(reportTimeout, roundDue{r.number})
 }
 
 // finishRound compares the reports with the catalog and carries out the actions that follow.
-func (k *Keeper) finishRound(ctx *runtime.Context) {
+func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkersReply) {
 	r := k.round
-	k.round = nil
+	if r == nil || r.number != scores.Request || r.collected == nil {
+		return
+	}
+	k.round, k.Scores = nil, scores.Workers
+	workers := make([]rules.Worker, len(k.Nodes))
+	for i, node := range k.Nodes {
+		workers[i].Worker = placement.WorkerOf(node, k.Rows[i], scores.Workers[node], k.Cluster)
+		workers[i].Reports = r.reports[node]
+	}
 	usable, actions, short := rules.Plan(rules.Input{
-		Rows: r.rows, Workers: k.workers(r), Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
+		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
-		Weights: placement.WeightsOf(k.Cluster.GetSettings()),
+		Weights: placement.WeightsOf(scores),
 	})
 	before := k.last
 	k.last = r
@@ -187,17 +205,6 @@ func (k *Keeper) finishRound(ctx *runtime.Context) {
 		k.again = false
 		k.Reconcile(ctx)
 	}
-}
-
-// workers returns all workers with their reports, in the catalog's order.
-func (k *Keeper) workers(r *round) []rules.Worker {
-	out := make([]rules.Worker, 0, len(k.Nodes))
-	for i, node := range k.Nodes {
-		w := rules.Worker{Worker: k.Candidate(i), Reports: r.reports[node]}
-		w.Reached = r.reports[node] != nil || r.skipped[node]
-		out = append(out, w)
-	}
-	return out
 }
 
 // opening returns the volumes that are being opened, or were opened after this round had its reports.

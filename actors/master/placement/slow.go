@@ -1,4 +1,4 @@
-package coordinator
+package placement
 
 import (
 	"slices"
@@ -10,12 +10,15 @@ import (
 )
 
 // detectSlowDisks finds disks that are much slower than the others. It sends them to actors/master/membership, so that
-// their nodes do not lead, and to actors/master/repair, so that new copies go elsewhere.
-func (c *Coordinator) detectSlowDisks(ctx *runtime.Context) {
+// their nodes do not lead.
+func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
+	if p.round == nil {
+		return
+	}
 	var disks []health.DiskSpeed
-	for i, node := range c.Nodes {
-		s := c.Space[node]
-		if s == nil || c.Rows[i].State >= messages.WorkerState_DECOMMISSIONED {
+	for i, node := range p.round.Status.WorkerNodes {
+		s := p.disks[node]
+		if s == nil || p.round.Status.Workers[i].State >= messages.WorkerState_DECOMMISSIONED {
 			continue
 		}
 		disks = append(disks, health.DiskSpeed{
@@ -23,26 +26,25 @@ func (c *Coordinator) detectSlowDisks(ctx *runtime.Context) {
 			Age: ctx.Now().Sub(s.At),
 		})
 	}
-	c.Slow.Update(disks, ctx.Now())
+	p.slow.Update(disks, ctx.Now())
 	var slow []string
 	for _, d := range disks {
-		if c.Slow.Reason(d.Node) != "" {
+		if p.slow.Reason(d.Node) != "" {
 			slow = append(slow, d.Node)
 		}
 	}
 	for _, node := range slow {
-		if !slices.Contains(c.slowNodes, node) {
+		if !slices.Contains(p.slowNodes, node) {
 			ctx.Log().Warn(
 				"a disk is much slower than the others; new content goes elsewhere if enough workers are left",
-				"worker", node, "reason", c.Slow.Reason(node))
+				"worker", node, "reason", p.slow.Reason(node))
 		}
 	}
-	for _, node := range c.slowNodes {
+	for _, node := range p.slowNodes {
 		if !slices.Contains(slow, node) {
 			ctx.Log().Info("a disk is as fast as the others again", "worker", node)
 		}
 	}
-	c.slowNodes = slow
-	ctx.Send(ctx.Runtime().Local(c.cfg.MembershipPath), &messages.SlowDisks{Nodes: slow})
-	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), &messages.SlowDisks{Nodes: slow})
+	p.slowNodes = slow
+	ctx.Send(ctx.Runtime().Local(p.cfg.MembershipPath), &messages.SlowDisks{Nodes: slow})
 }

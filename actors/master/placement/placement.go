@@ -1,0 +1,102 @@
+package placement
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/health"
+	rules "tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+// Config is set by the node.
+type Config struct {
+	MembershipPath string        // gets slow disks
+	CompareEvery   time.Duration // between two comparisons of the disks' speeds
+}
+
+// Scorer is the actor.
+type Scorer struct {
+	cfg       Config
+	round     *messages.VolumeRound              // the newest; nil before the first
+	disks     map[string]*rules.Space            // by node
+	latency   map[string]*messages.WorkerLatency // by node
+	suspects  health.Suspects
+	slow      health.SlowDisks
+	slowNodes []string
+}
+
+type compareDue struct{}
+
+// New makes the actor.
+func New(cfg Config) *Scorer {
+	return &Scorer{cfg: cfg, disks: make(map[string]*rules.Space), latency: make(map[string]*messages.WorkerLatency)}
+}
+
+// Receive handles one message.
+func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case *actor.Started, compareDue:
+		ctx.After(p.cfg.CompareEvery, compareDue{})
+		p.detectSlowDisks(ctx)
+	case *messages.CapacityReport:
+		p.disks[m.Node] = &rules.Space{Report: m, At: ctx.Now()}
+		p.suspects.MarkAlive(m.Node, ctx.Now())
+	case *messages.WorkerLatency:
+		p.latency[m.Node] = m
+	case *messages.SuspectWorker:
+		p.onSuspect(ctx, m)
+	case *messages.ScoreWorkers:
+		if p.learn(ctx, m.Round); p.round != nil {
+			ctx.Reply(p.scores(ctx.Now(), m))
+		}
+	case *messages.ExplainScores:
+		p.onExplain(ctx, m)
+	}
+}
+
+// learn stores a round, which may be nil, and takes from it the reports that are missing after a start.
+func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
+	for _, node := range round.GetStatus().GetWorkerNodes() {
+		if report := round.Reached[node].GetReport(); report != nil && p.disks[node] == nil {
+			p.disks[node] = &rules.Space{Report: report, At: ctx.Now()}
+		}
+	}
+	first := p.round == nil
+	if p.round = cmp.Or(round, p.round); first {
+		p.detectSlowDisks(ctx)
+	}
+}
+
+// scores returns the view of every worker, and the weights.
+func (p *Scorer) scores(now time.Time, m *messages.ScoreWorkers) *messages.ScoreWorkersReply {
+	w := rules.WeightsOf(p.round.Status.Cluster.GetSettings())
+	r := &messages.ScoreWorkersReply{
+		Request: m.Request, Workers: make(map[string]*messages.WorkerView, len(p.disks)),
+		WeightFree: w.Free, WeightDisk: w.Disk, WeightLoad: w.Load, WeightLatency: w.Latency,
+	}
+	for _, node := range p.round.Status.WorkerNodes {
+		v := &messages.WorkerView{Slow: p.slow.Reason(node), LatencyMicros: p.latency[node].GetMicros()}
+		if d := p.disks[node]; d != nil {
+			v.Report, v.ReportAgeMicros, v.Reached = d.Report, now.Sub(d.At).Microseconds(), d.Present(now)
+		}
+		if m.Round != nil {
+			seen := m.Round.Reached[node]
+			v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(node)
+		}
+		r.Workers[node] = v
+	}
+	return r
+}
+
+// onSuspect keeps a worker from new volumes for a while (docs/design.md "Suspicion").
+func (p *Scorer) onSuspect(ctx *runtime.Context, m *messages.SuspectWorker) {
+	if pause := p.suspects.Suspect(m.Node, m.By, m.Reason, ctx.Now()); pause > 0 {
+		ctx.Log().Warn("a worker is suspected and gets no new volumes for now. "+
+			"If this recurs, check that the reporting worker can reach it", "worker", m.Node, "address", m.Address,
+			"said_by", cmp.Or(m.By, string(ctx.Runtime().Node())), "reason", m.Reason, "pause", pause)
+	}
+}
