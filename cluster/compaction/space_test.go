@@ -16,9 +16,9 @@ func spaceOf(usedMiB uint64, liveMiB ...int64) *compaction.Space {
 	free := (1000 - usedMiB) * mib
 	s := &compaction.Space{
 		Settings: &messages.Settings{CompactDeadShare: 0.3},
-		Disks: map[string]*messages.CapacityReport{
-			"a": {TotalBytes: 1000 * mib, UsedBytes: usedMiB * mib, FreeBytes: free, WritableBytes: free},
-		},
+		Workers: map[string]*messages.WorkerView{"a": {Report: &messages.CapacityReport{
+			TotalBytes: 1000 * mib, UsedBytes: usedMiB * mib, FreeBytes: free, WritableBytes: free,
+		}}},
 	}
 	for i, live := range liveMiB {
 		s.Rows = append(s.Rows, &messages.VolumeRow{

@@ -45,19 +45,12 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	out := &messages.Propose{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(m.Commands))}
 	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
 	running := c.runningMs(now)
-	for _, cmd := range admitted(ctx, m) {
-		if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
+	for _, cmd := range m.Commands {
+		own, refusal := c.admit(ctx, cmd)
+		if refusal != nil {
+			refusal.Proposal = cmd.GetProposal()
 			ctx.Reply(&messages.CommitReply{
-				Header:   messages.ReplyHeader(m.Header),
-				Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Dropped: true}},
-			})
-			continue
-		}
-		own, refused := c.fit(cmd)
-		if refused != nil {
-			ctx.Reply(&messages.CommitReply{
-				Header:   messages.ReplyHeader(m.Header),
-				Outcomes: []*messages.CommitOutcome{{Proposal: cmd.Proposal, Result: refused}},
+				Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{refusal},
 			})
 			continue
 		}
@@ -117,7 +110,7 @@ func (c *Coordinator) Propose(
 ) {
 	cmd, refused := c.fit(cmd)
 	if refused != nil {
-		then(ctx, &messages.CommitOutcome{Result: refused})
+		then(ctx, refused)
 		return
 	}
 	c.next++
@@ -185,21 +178,17 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 	}
 }
 
-// admitted returns the commands of a request that its sender may log, and refuses the others.
-func admitted(ctx *runtime.Context, m *messages.Commit) []*messages.Command {
-	kept := make([]*messages.Command, 0, len(m.Commands))
-	for _, cmd := range m.Commands {
-		why := refuseProposal(ctx, cmd)
-		if why == "" {
-			kept = append(kept, cmd)
-			continue
+// admit returns a command as it is to be logged, or the outcome that refuses it.
+func (c *Coordinator) admit(ctx *runtime.Context, cmd *messages.Command) (*messages.Command, *messages.CommitOutcome) {
+	if why := refuseProposal(ctx, cmd); why != "" {
+		return nil, &messages.CommitOutcome{
+			Result: &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
 		}
-		ctx.Reply(&messages.CommitReply{Header: messages.ReplyHeader(m.Header), Outcomes: []*messages.CommitOutcome{{
-			Proposal: cmd.GetProposal(),
-			Result:   &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
-		}}})
 	}
-	return kept
+	if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
+		return nil, &messages.CommitOutcome{Dropped: true}
+	}
+	return c.fit(cmd)
 }
 
 // refuseProposal returns why the sender may not log this command, or "" if it may. Commands of the master are taken

@@ -62,7 +62,7 @@ func (c *Coordinator) grant(
 
 // onExplainPlacement adds to a request which volume the write would get, and leaves the answer to the placement actor.
 func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.ExplainPlacement) {
-	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.volumes.Newest()}
+	e := &messages.ExplainScores{Header: messages.ReplyHeader(m.Header), Request: m, Round: c.volumes.Newest}
 	usable := c.usable[model.Tier(m.Tier)]
 	for _, o := range usable {
 		e.Usable = append(e.Usable, o.Volume)

@@ -8,7 +8,7 @@ import (
 
 // fit adapts a command to the cluster version (upgrade.Fit), or returns why it is refused. While the log is empty, it
 // uses the version in Bootstrap.
-func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommandResult) {
+func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommitOutcome) {
 	version := max(c.Cluster.GetClusterVersion(), c.raised)
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
@@ -16,7 +16,7 @@ func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.C
 	fitting, err := upgrade.Fit(cmd, version)
 	if err != nil {
 		e := messages.FromError(err)
-		return nil, &messages.CommandResult{Code: e.Code, Message: e.Message}
+		return nil, &messages.CommitOutcome{Result: &messages.CommandResult{Code: e.Code, Message: e.Message}}
 	}
 	return fitting, nil
 }

@@ -29,20 +29,14 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	p.slow.Update(disks, ctx.Now())
 	var slow []string
 	for _, d := range disks {
-		if p.slow.Reason(d.Node) != "" {
-			slow = append(slow, d.Node)
-		}
-	}
-	for _, node := range slow {
-		if !slices.Contains(p.slowNodes, node) {
-			ctx.Log().Warn(
-				"a disk is much slower than the others; new content goes elsewhere if enough workers are left",
-				"worker", node, "reason", p.slow.Reason(node))
-		}
-	}
-	for _, node := range p.slowNodes {
-		if !slices.Contains(slow, node) {
-			ctx.Log().Info("a disk is as fast as the others again", "worker", node)
+		switch reason, was := p.slow.Reason(d.Node), slices.Contains(p.slowNodes, d.Node); {
+		case reason != "":
+			if slow = append(slow, d.Node); !was {
+				ctx.Log().Warn("a disk is much slower than the others; new content goes elsewhere "+
+					"if enough workers are left", "worker", d.Node, "reason", reason)
+			}
+		case was:
+			ctx.Log().Info("a disk is as fast as the others again", "worker", d.Node)
 		}
 	}
 	p.slowNodes = slow

@@ -43,6 +43,7 @@ type Keeper struct {
 	*workers.View
 	// Squeezed has the workers that the compactor has found under that pressure (compaction.Squeezed).
 	Squeezed []string
+	Newest   *messages.VolumeRound // the newest round that has ended, or nil
 
 	cfg  Config
 	host Host
@@ -104,14 +105,6 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 	k.round.status, k.round.rows = status, status.Volumes
 	k.replicaGens = make(map[replicaKey]uint64)
 	k.requestReports(ctx)
-}
-
-// Newest returns the newest round that has ended, or nil.
-func (k *Keeper) Newest() *messages.VolumeRound {
-	if k.last == nil {
-		return nil
-	}
-	return k.last.collected
 }
 
 // header carries the epoch with every order to a worker.

@@ -81,18 +81,16 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
 	req := &messages.ReportVolumes{Header: k.header()}
 	req.Header.Request = k.round.number
+	holders, asked := make(map[string]bool), 0
 	for _, row := range k.round.rows {
-		if row.State == messages.VolumeState_OPEN {
-			req.Volumes = append(req.Volumes, row.Id)
-			for _, m := range row.Members {
-				k.replicaGens[replicaKey{row.Id, m.Node}] = m.ReplicaGen
-			}
+		req.Volumes = append(req.Volumes, row.Id)
+		for _, m := range row.Members {
+			holders[m.Node], k.replicaGens[replicaKey{row.Id, m.Node}] = true, m.ReplicaGen
 		}
 	}
 	if len(req.Volumes) == 0 {
 		req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
 	}
-	holders, asked := rules.Holders(k.round.rows), 0
 	for i, node := range k.Nodes {
 		if k.Rows[i].State == messages.WorkerState_LEFT {
 			continue
@@ -156,13 +154,13 @@ func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 	for node := range k.round.expected {
 		k.silent[node] = true
 	}
-	clear(k.round.expected)
 	k.requestScores(ctx)
 }
 
 // requestScores ends the collection of reports, and passes them to the placement actor.
 func (k *Keeper) requestScores(ctx *runtime.Context) {
 	r := k.round
+	clear(r.expected)
 	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.WorkerView, len(k.Nodes))}
 	for _, node := range k.Nodes {
 		if s := cmp.Or(k.Space[node], &placement.Space{}); r.reports[node] != nil || r.skipped[node] {
@@ -192,7 +190,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		Weights: placement.WeightsOf(scores),
 	})
 	before := k.last
-	k.last = r
+	k.last, k.Newest = r, r.collected
 	usable = slices.DeleteFunc(usable, func(u rules.Usable) bool { return k.steps[u.Volume] != nil })
 	k.host.SetUsable(usable, short)
 	for i := range actions {
