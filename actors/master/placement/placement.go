@@ -2,6 +2,8 @@ package placement
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -78,7 +80,11 @@ func (p *Scorer) scores(now time.Time, m *messages.ScoreWorkers) *messages.Score
 		Request: m.Request, Workers: make(map[string]*messages.WorkerView, len(p.disks)),
 		WeightFree: w.Free, WeightDisk: w.Disk, WeightLoad: w.Load, WeightLatency: w.Latency,
 	}
-	for _, node := range p.round.Status.WorkerNodes {
+	nodes := m.Round.GetStatus().GetWorkerNodes()
+	if m.Round == nil {
+		nodes = slices.Sorted(maps.Keys(p.disks)) // includes workers that have joined since the last round
+	}
+	for _, node := range nodes {
 		v := &messages.WorkerView{Slow: p.slow.Reason(node), LatencyMicros: p.latency[node].GetMicros()}
 		if d := p.disks[node]; d != nil {
 			v.Report, v.ReportAgeMicros, v.Reached = d.Report, now.Sub(d.At).Microseconds(), d.Present(now)

@@ -158,25 +158,29 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 func (r *Repair) onDue(ctx *runtime.Context) {
 	ctx.After(r.cfg.ReconcileTick, due{})
 	r.Expire(ctx.Now())
-	ctx.Request(ctx.Runtime().Local(r.cfg.PlacementPath), &messages.ScoreWorkers{})
+	r.readCatalog(ctx)
 }
 
-// onScores starts a plan. A disk report that arrived within a tick of a change may have been measured before it.
+// onScores reads the catalog. A disk report that arrived within a tick of a change may have been measured before it.
 func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreWorkersReply) {
+	if m.Request != r.lookup {
+		return
+	}
 	r.scores = m
 	maps.DeleteFunc(r.behind, func(node string, changed time.Time) bool {
 		age := time.Duration(m.Workers[node].GetReportAgeMicros()) * time.Microsecond
 		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
 	})
-	r.readCatalog(ctx)
+	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
 }
 
 // reached reports whether a worker has reported its disk recently.
 func (r *Repair) reached(node string) bool { return r.scores.GetWorkers()[node].GetReached() }
 
+// readCatalog starts a plan. It requests the scores first, so that the rows are current when the plan is made.
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
-	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
+	ctx.Request(ctx.Runtime().Local(r.cfg.PlacementPath), &messages.ScoreWorkers{Request: r.lookup})
 }
 
 // onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries
