@@ -77,8 +77,17 @@ func (p *probe) explain(tier uint32) *messages.ExplainPlacementReply {
 var tierDirs = [...]string{1: "/models/", 2: "/sessions/", 3: "/cache/"}
 
 // checkPlacement writes files of each tier: they must go where explain says.
+// It runs between two rounds of the coordinator: a round replaces the estimated sizes of the volumes with the reported
+// ones, which may change the choice between an explanation and its write.
 func (p *probe) checkPlacement(when string) {
 	p.t.Helper()
+	round := false
+	p.story.world.Tap(func(_, _ model.NodeID, message string, _ int) {
+		round = round || message == "tiercel.v1.ReportVolumes"
+	})
+	require.True(p.t, p.story.world.RunUntil(func() bool { return round }, time.Minute))
+	p.story.world.Tap(nil)
+	p.story.world.Run(200 * time.Millisecond)
 	for tier := uint32(1); tier <= 3; tier++ {
 		for n := range 4 {
 			said := p.explain(tier)
