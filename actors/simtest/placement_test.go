@@ -86,7 +86,6 @@ func (p *probe) checkPlacement(when string) {
 		round = round || message == "tiercel.v1.ReportVolumes"
 	})
 	require.True(p.t, p.story.world.RunUntil(func() bool { return round }, time.Minute))
-	p.story.world.Tap(nil)
 	p.story.world.Run(200 * time.Millisecond)
 	for tier := uint32(1); tier <= 3; tier++ {
 		for n := range 4 {

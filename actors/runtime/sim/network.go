@@ -116,8 +116,10 @@ func (p *process) transmit(address string, f *frame) {
 		w.record(p, f.target, "dropped", f.name, f.payload)
 		return
 	}
-	if w.tap != nil && f.system == nil {
-		w.tap(p.node.id, to, f.name, len(f.payload))
+	for _, tap := range w.taps {
+		if f.system == nil {
+			tap(p.node.id, to, f.name, len(f.payload))
+		}
 	}
 	p.schedule(l, to, f)
 	if f.system == nil && w.chaos.Duplicate > 0 && w.random.Float64() < w.chaos.Duplicate {

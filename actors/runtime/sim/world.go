@@ -35,7 +35,7 @@ type World struct {
 	chaos   Chaos
 	hash    *xxhash.Digest
 	trace   io.Writer
-	tap     func(from, to model.NodeID, message string, bytes int)
+	taps    []func(from, to model.NodeID, message string, bytes int)
 	scratch []byte
 }
 
@@ -52,9 +52,11 @@ func NewWorld(seed uint64, options Options) *World {
 	}
 }
 
-// Tap sets a function that observes each message between nodes: sender, receiver, full type name and size on the wire.
+// Tap adds a function that observes each message between nodes: sender, receiver, full type name and size on the wire.
 // The function must not change the world.
-func (w *World) Tap(see func(from, to model.NodeID, message string, bytes int)) { w.tap = see }
+func (w *World) Tap(see func(from, to model.NodeID, message string, bytes int)) {
+	w.taps = append(w.taps, see)
+}
 
 // AddNode adds a node and boots it: boot spawns its top-level actors, now and
 // at every Restart, on the world's goroutine. An error of boot crashes the node,
