@@ -96,7 +96,8 @@ func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
 		}
 		for _, m := range row.Members {
 			// A download will end. It is no reason to evict more files, unless tier 1 is about to be rejected.
-			if d := s.Workers[m.Node].GetReport(); !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
+			d := s.Workers[m.Node].GetReport()
+			if !read[row.Id] || d != nil && placement.Room(d, s.Settings.GetFullUsedShare(),
 				model.TierCritical) >= int64(placement.RoomForVolume(d.TotalBytes)) {
 				freeing[m.Node] += int64(deadBytes(row))
 			}
