@@ -108,6 +108,7 @@ const (
 	CompactionPath  = MasterPath + "/compaction"
 	QuotasPath      = MasterPath + "/quotas"
 	ArchivePath     = MasterPath + "/archive"
+	PlacementPath   = MasterPath + "/placement"
 	LinkPath        = MasterPath + "/link"
 )
 

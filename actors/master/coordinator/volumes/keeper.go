@@ -18,6 +18,7 @@ type Config struct {
 	WorkerPath     string
 	MembershipPath string // gets the lag of copies, like RepairPath
 	RepairPath     string
+	PlacementPath  string
 	PerTier        int           // number of usable volumes
 	ReconcileTick  time.Duration // between two reports of a worker's disk
 }
@@ -42,6 +43,7 @@ type Keeper struct {
 	*workers.View
 	// Squeezed has the workers that the compactor has found under that pressure (compaction.Squeezed).
 	Squeezed []string
+	Newest   *messages.VolumeRound // the newest round that has ended, or nil
 
 	cfg  Config
 	host Host
@@ -76,6 +78,8 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.ReportVolumesReply:
 		k.onReport(ctx, m)
+	case *messages.ScoreWorkersReply:
+		k.finishRound(ctx, m)
 	case roundDue:
 		k.onRoundDue(ctx, m)
 	case *messages.OpenVolumeReply:
@@ -98,17 +102,9 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 		k.round = nil
 		return
 	}
-	k.round.rows = status.Volumes
+	k.round.status, k.round.rows = status, status.Volumes
 	k.replicaGens = make(map[replicaKey]uint64)
 	k.requestReports(ctx)
-}
-
-// Newest returns the open volumes and the workers as of the newest round; ok is false before the first one has ended.
-func (k *Keeper) Newest() (rows []*messages.VolumeRow, seen []rules.Worker, ok bool) {
-	if k.last == nil {
-		return nil, nil, false
-	}
-	return k.last.rows, k.workers(k.last), true
 }
 
 // header carries the epoch with every order to a worker.
