@@ -22,15 +22,14 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		child := func(at string, p runtime.Producer) master.Child {
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
+		jobs := repair.Config{
+			Generation: generation, Term: term, Path: RepairPath, MasterPath: MasterPath, CatalogPath: CatalogPath,
+			CoordinatorPath: CoordinatorPath, WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
+		}
 		return master.New([]master.Child{
 			child(CoordinatorPath, t.coordinator(term, election)),
 			child(MembershipPath, t.membership(term)),
-			child(RepairPath, func() runtime.Actor {
-				return repair.New(repair.Config{
-					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
-				})
-			}),
+			child(RepairPath, func() runtime.Actor { return repair.New(jobs) }),
 			child(QuotasPath, func() runtime.Actor {
 				return quotas.New(quotas.Config{CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath})
 			}),
@@ -47,7 +46,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 					VolumePath: volumePath, Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
 				})
 			}),
-		})
+		}, repair.NewSupervisor(jobs))
 	}
 }
 

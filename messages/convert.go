@@ -151,6 +151,11 @@ func (x *JobRow) Active() bool {
 	return x.GetState() == JobState_RUNNING || x.GetState() == JobState_PAUSED
 }
 
+// Aborted reports whether a job was cancelled or has failed.
+func (x *JobRow) Aborted() bool {
+	return x.GetState() == JobState_CANCELLED || x.GetState() == JobState_FAILED
+}
+
 // MovedTo returns the records that a command of compaction makes live.
 func (c *Command) MovedTo() (extents []*Extent) {
 	for _, m := range c.GetMoveExtents().GetMoves() {

@@ -256,6 +256,7 @@ const (
 	JobState_PAUSED                JobState = 2
 	JobState_DONE                  JobState = 3
 	JobState_CANCELLED             JobState = 4
+	JobState_FAILED                JobState = 5 // its actor kept crashing; JobRow.blockers has the reason
 )
 
 // Enum value maps for JobState.
@@ -266,6 +267,7 @@ var (
 		2: "PAUSED",
 		3: "DONE",
 		4: "CANCELLED",
+		5: "FAILED",
 	}
 	JobState_value = map[string]int32{
 		"JOB_STATE_UNSPECIFIED": 0,
@@ -273,6 +275,7 @@ var (
 		"PAUSED":                2,
 		"DONE":                  3,
 		"CANCELLED":             4,
+		"FAILED":                5,
 	}
 )
 
@@ -4148,14 +4151,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"COMPACTION\x10\x05\x12\t\n" +
 	"\x05SCRUB\x10\x06\x12\t\n" +
-	"\x05ADAPT\x10\a*W\n" +
+	"\x05ADAPT\x10\a*i\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
 	"\n" +
 	"\x06PAUSED\x10\x02\x12\b\n" +
 	"\x04DONE\x10\x03\x12\r\n" +
-	"\tCANCELLED\x10\x04B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\tCANCELLED\x10\x04\x12\x10\n" +
+	"\x06FAILED\x10\x05\x1a\x04\xd0\xf3\x18\aB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_rows_proto_rawDescOnce sync.Once

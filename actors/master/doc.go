@@ -3,7 +3,7 @@
 //
 //   - coordinator admits writes, passes commands to the log, keeps volumes open
 //   - membership receives heartbeats, admits nodes, chooses voters and the next master
-//   - repair starts and leads the jobs that make, move and check copies, and grants their bandwidth
+//   - repair plans the jobs that make, move and check copies; each active job is another child, <kind>/<job>
 //   - compaction empties volumes that are mostly deleted content
 //   - quotas manages the limits of tenants
 //   - archive keeps checkpoints and a journal of the catalog in volumes, and prepares backups

@@ -125,6 +125,9 @@ func (s *Shell) onRestarting(m *actor.Restarting) {
 
 func (s *Shell) onTerminated(m *actor.Terminated) {
 	if who := m.GetWho(); who != nil && who.Address == s.ctx.Self().Address {
+		if child := s.children[who.Id]; child != nil && child.failed != nil {
+			s.deliver(child.failed)
+		}
 		delete(s.children, who.Id)
 	}
 	s.deliver(m)

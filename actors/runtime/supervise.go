@@ -26,9 +26,20 @@ func WithRestarts(max int, within time.Duration) SpawnOption {
 	return func(p *policy) { p.max, p.within = max, within }
 }
 
+// StopWhenExhausted stops a child whose restarts are exhausted, instead of escalating. The parent receives ChildFailed
+// just before the child's *actor.Terminated.
+func StopWhenExhausted() SpawnOption { return func(p *policy) { p.contain = true } }
+
+// ChildFailed tells a parent that a child was stopped under StopWhenExhausted.
+type ChildFailed struct {
+	Who    *actor.PID
+	Reason any // the value of its last panic
+}
+
 type policy struct {
-	max    int
-	within time.Duration
+	max     int
+	within  time.Duration
+	contain bool
 }
 
 func newPolicy(opts []SpawnOption) policy {
@@ -46,6 +57,7 @@ type supervised struct {
 	failures []time.Time // within the window, oldest first
 	cancel   func()      // of the pending restart
 	stopped  bool
+	failed   *ChildFailed // set if it was stopped under StopWhenExhausted
 }
 
 // fail counts a failure at now. It returns the back-off before the restart, or
@@ -82,6 +94,12 @@ func (s *Shell) HandleFailure(
 		return
 	}
 	backoff, ok := child.fail(s.host.Now())
+	if !ok && child.policy.contain {
+		child.stop()
+		child.failed = &ChildFailed{Who: who, Reason: Reason(reason)}
+		supervisor.StopChildren(who)
+		return
+	}
 	if !ok {
 		s.host.Counters().Escalations.Add(1)
 		s.ctx.Log().Error("restarts exhausted, the failure escalates",

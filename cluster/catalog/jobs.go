@@ -21,11 +21,6 @@ const (
 	MaxJobNotes = 64
 )
 
-// jobEnded reports whether a state is final.
-func jobEnded(s messages.JobState) bool {
-	return s == messages.JobState_DONE || s == messages.JobState_CANCELLED
-}
-
 // Jobs returns all jobs by id. Rows are shared and never change.
 func (c *Catalog) Jobs() []*messages.JobRow {
 	return slices.SortedFunc(maps.Values(c.jobs), func(a, b *messages.JobRow) int { return cmp.Compare(a.Id, b.Id) })
@@ -44,7 +39,7 @@ func (c *Catalog) createJob(e entry, create *messages.CreateJob) *messages.Comma
 	}
 	active := 0
 	for _, j := range c.Jobs() {
-		if jobEnded(j.State) {
+		if !j.Active() {
 			continue
 		}
 		if j.Kind == create.Kind && j.Subject == create.Subject && j.Tier == create.Tier {
@@ -102,7 +97,7 @@ func (c *Catalog) updateJob(e entry, update *messages.UpdateJob) *messages.Comma
 	switch {
 	case old == nil:
 		return refuse("no_job", "job", decimal(update.GetId()))
-	case jobEnded(old.State):
+	case !old.Active():
 		return refuse("job_ended", "job", decimal(old.Id))
 	case update.OwnerGeneration < old.OwnerGeneration ||
 		update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm:
@@ -129,21 +124,21 @@ func (c *Catalog) updateJob(e entry, update *messages.UpdateJob) *messages.Comma
 // changeJobState pauses, resumes or ends a job:
 //
 //	RUNNING ◀──▶ PAUSED
-//	   └── DONE ──┘── CANCELLED
+//	   └── DONE ──┘── CANCELLED, FAILED
 //
-// The master then removes the unfinished copies of a cancelled job.
+// The master then removes the unfinished copies of a cancelled or failed job.
 func (c *Catalog) changeJobState(e entry, change *messages.ChangeJobState) *messages.CommandResult {
 	old := c.jobs[change.GetId()]
 	switch {
 	case old == nil:
 		return refuse("no_job", "job", decimal(change.GetId()))
-	case change.To < messages.JobState_RUNNING || change.To > messages.JobState_CANCELLED:
+	case change.To < messages.JobState_RUNNING || change.To > messages.JobState_FAILED:
 		return badField("to")
 	case !validText(change.Cause, MaxDecisionBytes):
 		return badField("cause")
 	case old.State == change.To:
 		return &messages.CommandResult{Id: old.Id}
-	case jobEnded(old.State):
+	case !old.Active():
 		return refuse("job_ended", "job", decimal(old.Id))
 	}
 	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
@@ -157,17 +152,20 @@ func (c *Catalog) changeJobState(e entry, change *messages.ChangeJobState) *mess
 func (c *Catalog) endJob(e entry, old *messages.JobRow, to messages.JobState) {
 	row := proto.CloneOf(old)
 	row.State, row.ChangedUnixMs = to, e.cmd.ProposedUnixMs
-	if jobEnded(to) {
+	if !row.Active() {
 		row.EndedUnixMs = e.cmd.ProposedUnixMs
+	}
+	cause := e.cmd.GetChangeJobState().GetCause()
+	if to == messages.JobState_FAILED {
+		row.Blockers = []string{cause}
 	}
 	c.setJob(row)
 	c.record(e, messages.EventRow_JOB_CHANGED, &event{
-		Number: row.Id, JobKind: row.Kind, JobState: to, Worker: row.Subject,
-		Cause: e.cmd.GetChangeJobState().GetCause(),
+		Number: row.Id, JobKind: row.Kind, JobState: to, Worker: row.Subject, Cause: cause,
 	})
 	var ended []uint64
 	for _, j := range c.Jobs() {
-		if jobEnded(j.State) {
+		if !j.Active() {
 			ended = append(ended, j.Id)
 		}
 	}
@@ -185,7 +183,7 @@ func (c *Catalog) setDraining(e entry, set *messages.SetDraining) *messages.Comm
 	c.drain(set.Node, set.Draining)
 	if !set.Draining {
 		for _, j := range c.Jobs() {
-			if j.Kind == messages.JobKind_DRAIN && j.Subject == set.Node && !jobEnded(j.State) {
+			if j.Kind == messages.JobKind_DRAIN && j.Subject == set.Node && j.Active() {
 				c.endJob(e, j, messages.JobState_CANCELLED)
 			}
 		}

@@ -65,6 +65,7 @@ var jobStates = map[messages.JobState]string{
 	messages.JobState_PAUSED:    "was paused",
 	messages.JobState_DONE:      "is done",
 	messages.JobState_CANCELLED: "was cancelled",
+	messages.JobState_FAILED:    "has failed",
 }
 
 // Describe puts an event into words.

@@ -144,11 +144,6 @@ func (p *planner) isRebalance(id uint64) bool {
 	return j != nil && j.Kind == messages.JobKind_REBALANCE && j.Active()
 }
 
-func (p *planner) wasCancelled(m *messages.VolumeMember) bool {
-	j := p.jobs.byID[m.Job]
-	return m.Job != 0 && j != nil && j.State == messages.JobState_CANCELLED
-}
-
 // emit appends a step with the id of its job.
 func (p *planner) emit(to *[]Step, s Step) {
 	if j := p.jobs.active[s.Job]; j != nil {

@@ -34,11 +34,11 @@ func (p *planner) remove(v *volume) {
 	}
 }
 
-// removeCancelled gives up a copy that a cancelled job has not finished.
+// removeCancelled gives up a copy that a cancelled or failed job has not finished.
 func (p *planner) removeCancelled(v *volume) bool {
 	for _, m := range slices.Concat(v.pending, v.leaving) {
-		if !m.Verified && p.wasCancelled(m) && p.canGiveUp(v, m) {
-			return p.giveUp(v, m, JobKey{}, "its job was cancelled")
+		if !m.Verified && p.jobs.byID[m.Job].Aborted() && p.canGiveUp(v, m) {
+			return p.giveUp(v, m, JobKey{}, "its job was cancelled or has failed")
 		}
 	}
 	return false

@@ -17,7 +17,7 @@ import (
 //	5  shared records, pins, lifecycle rules; a wrong clock changes no past moment
 //	6  eviction spares shared files; links send busy files; public access blocks; object lock;
 //	   quotas count metadata and can limit files; a tenant has a limit of links
-//	7  a link does not change the attributes of a locked version
+//	7  a link does not change the attributes of a locked version; a job can fail
 const Newest = 7
 
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.
@@ -25,6 +25,9 @@ const Pins = 5
 
 // Scan is the first cluster version that scans its volumes after a recovery.
 const Scan = 5
+
+// FailedJobs is the first cluster version in which a job can fail.
+const FailedJobs = 7
 
 // Fit adapts a command to a cluster version. It returns the command itself, or a copy without newer optional fields. It
 // returns conflict if the command requires a newer version.

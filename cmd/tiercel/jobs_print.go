@@ -27,7 +27,7 @@ func jobsOf(list []api.Job) []job {
 // isRunning reports whether the job is running.
 func (j *job) isRunning() bool { return !j.ended() && j.State != "paused" }
 
-func (j *job) ended() bool { return j.State == "done" || j.State == "cancelled" }
+func (j *job) ended() bool { return j.State == "done" || j.State == "cancelled" || j.State == "failed" }
 
 // about is the job in a few words: "drain 9 of n-1".
 func (j *job) about() string {
@@ -215,6 +215,8 @@ func (j *job) leaves() string {
 	switch {
 	case j.State == "cancelled":
 		return ""
+	case j.State == "failed":
+		return "it has failed: " + strings.Join(j.Blockers, "; ")
 	case len(j.Quarantined) > 0:
 		return counted(len(j.Quarantined), "item") + " could not be done"
 	case j.State == "done" && len(j.Blockers) > 0:

@@ -17,7 +17,7 @@ type RebalanceList struct {
 type Job struct {
 	JobID          string       `json:"job_id"`
 	Kind           string       `json:"kind"`           // such as repair; the schema JobKind of /openapi.json has all
-	State          string       `json:"state"`          // running, paused, done, cancelled
+	State          string       `json:"state"`          // running, paused, done, cancelled, failed
 	Subject        string       `json:"subject"`        // worker that it is about; empty: the cluster
 	Tier           int          `json:"tier,omitempty"` // whose copies are adapted; absent for other kinds
 	Cause          string       `json:"cause"`

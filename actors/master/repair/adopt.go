@@ -15,20 +15,14 @@ func (r *Repair) adopt(
 	if !replication.Adoptable(r.cluster(), row, m, report, !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
 		return false
 	}
-	if _, busy := r.changing[row.Id]; busy {
-		return true // the next sweep finds it again
-	}
-	r.changing[row.Id] = ctx.Now()
-	volume := row.Id
-	ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", volume, "worker", node)
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptCopy{AdoptCopy: &messages.AdoptCopy{
-		Volume: volume, Generation: row.Generation, Node: node, ReplicaGen: report.ReplicaGen,
-		CopyGeneration: report.Generation,
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(r.changing, volume)
-		if r.took(ctx, "adopt a copy", o) {
-			r.readCatalog(ctx)
-		}
+	// If the volume is busy, the next sweep finds the copy again.
+	r.edit(ctx, row.Id, "adopt a copy", &messages.Command{Kind: &messages.Command_AdoptCopy{
+		AdoptCopy: &messages.AdoptCopy{
+			Volume: row.Id, Generation: row.Generation, Node: node, ReplicaGen: report.ReplicaGen,
+			CopyGeneration: report.Generation,
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Info("a copy that the catalog had forgotten is adopted", "volume", row.Id, "worker", node)
 	})
 	return true
 }

@@ -27,7 +27,7 @@ type bandwidthKey struct {
 const maxGrantWait = 30 * time.Second
 
 // onAskBandwidth grants bytes to a job as soon as the cluster's limit and the job's own allow it. It refuses a job
-// that is paused or was cancelled. A finished job may still have a late copy, which continues.
+// that is paused or aborted. A finished job may still have a late copy, which continues.
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
 	j := r.job(m.Job)
 	switch {
@@ -37,7 +37,7 @@ func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) 
 		return
 	case r.isSuspended(m.Job):
 		r.refuseBandwidth(ctx, m,
-			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "the job %d is paused or was cancelled", m.Job))
+			model.Errorf(model.CodeUnavailable, "ask for bandwidth", "job %d is paused or was aborted", m.Job))
 		return
 	}
 	key := bandwidthKey{ctx.Sender().GetAddress(), ctx.Sender().GetId(), m.Header.GetRequest()}
@@ -76,11 +76,25 @@ func (r *Repair) refuseBandwidth(ctx *runtime.Context, m *messages.AskBandwidth,
 
 func (r *Repair) onGrantDue(ctx *runtime.Context, d grantDue) {
 	delete(r.waiting, d.key)
-	if j := r.job(d.m.Job); j.Active() {
-		t := r.tallyOf(j)
-		t.moved = append(t.moved, moved{at: ctx.Now(), bytes: d.m.Bytes})
+	if r.job(d.m.Job).Active() {
+		r.granted[d.m.Job] = append(r.recentGrants(ctx.Now(), d.m.Job), grant{ctx.Now(), d.m.Bytes})
 	}
 	ctx.Send(d.to, &messages.BandwidthGranted{
 		Header: messages.ReplyHeader(d.m.Header), Job: d.m.Job, Volume: d.m.Volume, Bytes: d.m.Bytes,
 	})
+}
+
+// grant is bandwidth that a job has received.
+type grant struct {
+	at    time.Time
+	bytes uint64
+}
+
+// recentGrants returns a job's grants within rateOver.
+func (r *Repair) recentGrants(now time.Time, job uint64) []grant {
+	list := r.granted[job]
+	for len(list) > 0 && now.Sub(list[0].at) > rateOver {
+		list = list[1:]
+	}
+	return list
 }

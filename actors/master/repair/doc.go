@@ -1,11 +1,13 @@
 // Package repair keeps every sealed volume in as many intact copies as it should have, on the workers where they
-// belong. It starts and leads all jobs that make, move, check or delete copies: repair of lost and damaged copies,
-// evacuation, drain, rebalance, a tier's new settings, scrub. It also grants the bandwidth of all jobs, answers
-// operators about them, and logs changes of tiers and settings, because those begin jobs.
+// belong. Its jobs make, move, check or delete copies: repair of lost and damaged copies, evacuation, drain, rebalance,
+// a tier's new settings, scrub.
 //
-// It owns nothing durable. About once a second it reads the catalog, lets cluster/replication compare that with the
-// workers' reports, and executes the resulting steps. The next plan makes up for a lost message or a change of the
-// master. State that must survive is in the catalog (VolumeMember.job, JobRow).
+// The planner (Repair) reads the catalog about once a second, lets cluster/replication compare it with the workers'
+// reports, creates jobs and assigns steps to them. It also grants their bandwidth, answers operators, and logs changes
+// of tiers and settings. Each active job has an actor that executes its steps; Supervisor starts and stops these.
 //
-// Read first: repair.go, then steps.go (copies), jobs.go (progress), sweep.go (what workers really hold).
+// None of them owns anything durable. The next plan makes up for a lost message, a restart or a change of the master.
+// State that must survive is in the catalog (VolumeMember.job, JobRow).
+//
+// Read first: repair.go and jobs.go (the planner), job.go and steps.go (a job), sweep.go (what workers really hold).
 package repair

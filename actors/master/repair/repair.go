@@ -7,7 +7,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
@@ -21,16 +20,18 @@ import (
 type Config struct {
 	Generation, Term uint64 // epoch of this master
 	// Paths, the same on every node.
+	Path            string // of the planner
+	MasterPath      string
 	CatalogPath     string
 	CoordinatorPath string
 	WorkerPath      string
 	ReconcileTick   time.Duration // between two reads of the catalog
 }
 
-// Repair is the actor.
+// Repair is the planner: the actor that decides which jobs exist and which steps they take.
 type Repair struct {
-	propose.Proposer
-	cfg     Config
+	editor
+	step    uint64                       // id of the newest assignment
 	lookup  uint64                       // number of the newest lookup in the catalog
 	status  *messages.ClusterStatusReply // its newest answer; nil before the first
 	rows    map[uint64]*messages.VolumeRow
@@ -40,17 +41,15 @@ type Repair struct {
 	latency map[string]time.Duration
 	slow    []string // nodes whose disk is much slower than the others
 
-	copies           map[replication.Copy]*copying // settles under way
+	copies           map[replication.Copy]*assignment // being settled or checked
 	failed           map[replication.Copy]*failure
 	verified         map[replication.Copy]verifiedCopy
-	changing         map[uint64]time.Time // volumes with a proposal in flight
 	creating         map[replication.JobKey]time.Time
-	tallies          map[uint64]*tally // by job
-	sweeps           map[string]*sweep // by node
-	scans            map[uint64]*scan  // by volume
-	scrubs           map[uint64]map[string]*messages.ScrubCopiesReply
-	operatorRequests []operatorRequest // of operators, that wait for the catalog
-	inDebt           [3]time.Time      // since when each tier has lacked copies
+	granted          map[uint64][]grant // by job, within rateOver
+	sweeps           map[string]*sweep  // by node
+	scans            map[uint64]*scan   // by volume
+	operatorRequests []operatorRequest  // of operators, that wait for the catalog
+	inDebt           [3]time.Time       // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
 	unread           map[uint64][]unreadFile // by volume
 	idleUntil        time.Time               // earliest next plan while the cluster is idle
@@ -59,15 +58,6 @@ type Repair struct {
 	waiting map[bandwidthKey]bool  // for bandwidth
 	budget  pace.Bucket            // of all jobs together
 	budgets map[uint64]pace.Bucket // of each job that has its own limit
-}
-
-// copying is a copy that a worker has the order to settle.
-type copying struct {
-	job   uint64
-	bytes uint64
-	from  string
-	sent  time.Time // when the order was last sent
-	check bool      // the order is VerifyCopy, for an already verified copy
 }
 
 // failure is a copy that could not be made or read. It is not tried again before until.
@@ -105,13 +95,12 @@ const (
 // New makes the actor.
 func New(cfg Config) *Repair {
 	return &Repair{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, space: make(map[string]*placement.Space),
+		editor: newEditor(cfg), space: make(map[string]*placement.Space),
 		behind: make(map[string]int), latency: make(map[string]time.Duration),
-		copies: make(map[replication.Copy]*copying), failed: make(map[replication.Copy]*failure),
-		verified: make(map[replication.Copy]verifiedCopy), changing: make(map[uint64]time.Time),
-		creating: make(map[replication.JobKey]time.Time), tallies: make(map[uint64]*tally),
+		copies: make(map[replication.Copy]*assignment), failed: make(map[replication.Copy]*failure),
+		verified: make(map[replication.Copy]verifiedCopy), creating: make(map[replication.JobKey]time.Time),
 		sweeps: make(map[string]*sweep), scans: make(map[uint64]*scan),
-		scrubs: make(map[uint64]map[string]*messages.ScrubCopiesReply), budgets: make(map[uint64]pace.Bucket),
+		granted: make(map[uint64][]grant), budgets: make(map[uint64]pace.Bucket),
 		waiting: make(map[bandwidthKey]bool), unread: make(map[uint64][]unreadFile),
 	}
 }
@@ -120,7 +109,7 @@ func New(cfg Config) *Repair {
 func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
-		r.Start(ctx)
+		r.step = r.Start(ctx)
 		r.onDue(ctx)
 	case due:
 		r.onDue(ctx)
@@ -135,10 +124,10 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.slow = m.Nodes
 	case *messages.WorkerLatency:
 		r.latency[m.Node] = time.Duration(m.Micros) * time.Microsecond
-	case *messages.SettleVolumeReply:
-		r.onSettled(ctx, m)
-	case *messages.VerifyCopyReply:
-		r.onVerified(ctx, m)
+	case *messages.StepReport:
+		r.onStepReport(ctx, m)
+	case *messages.JobCrashed:
+		r.onJobCrashed(ctx, m)
 	case *messages.CopyDamaged:
 		r.onDamaged(ctx, m)
 	case *messages.ReportVolumesReply:
@@ -157,8 +146,6 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.onFileUnread(ctx, m)
 	case *messages.StartScrub:
 		r.startJob(ctx, m.Header, messages.JobKind_SCRUB, m.BytesPerSecond)
-	case *messages.ScrubCopiesReply:
-		r.onScrubbed(m)
 	default:
 		r.receiveRequest(ctx, msg)
 	}
@@ -166,7 +153,7 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 
 func (r *Repair) onDue(ctx *runtime.Context) {
 	ctx.After(r.cfg.ReconcileTick, due{})
-	r.Expire(ctx.Now())
+	r.expire(ctx.Now())
 	r.readCatalog(ctx)
 }
 
@@ -201,27 +188,20 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	r.output = replication.Plan(r.input(ctx))
 	r.noteDebt(ctx.Now())
 	r.driveJobs(ctx)
-	for i := range r.output.Steps {
-		r.act(ctx, &r.output.Steps[i])
-	}
-	r.repeatOrders(ctx)
 	r.sweepCopies(ctx)
 	r.scanVolumes(ctx)
-	r.driveScrubs(ctx)
 	r.answerRequests(ctx)
 }
 
-// forget drops outdated state: copies that no row has any more, failures that may be tried again, and changes whose
-// outcome was lost.
+// forget drops outdated state: assignments whose copy or job is gone, failures that may be tried again, and jobs whose
+// creation had no outcome.
 func (r *Repair) forget(now time.Time) {
-	for key, c := range r.copies {
-		switch m := r.rows[key.Volume].MemberOn(key.Node); {
-		case m == nil:
-			delete(r.copies, key)
-		case m.Verified && !c.check: // its outcome is on the way
-			r.count(key, c)
-		}
-	}
+	maps.DeleteFunc(r.copies, func(key replication.Copy, a *assignment) bool {
+		m := r.rows[key.Volume].MemberOn(key.Node)
+		return m == nil || m.ReplicaGen != a.replicaGen || a.JobID != 0 && !r.job(a.JobID).Active()
+	})
+	maps.DeleteFunc(r.granted, func(id uint64, _ []grant) bool { return !r.job(id).Active() })
+	maps.DeleteFunc(r.budgets, func(id uint64, _ pace.Bucket) bool { return !r.job(id).Active() })
 	for key, x := range r.failed {
 		if m := r.rows[key.Volume].MemberOn(key.Node); m == nil || m.Verified && !x.check ||
 			now.After(x.until.Add(failureKept)) {
@@ -233,7 +213,6 @@ func (r *Repair) forget(now time.Time) {
 		return now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick
 	})
 	oldest := now.Add(-decisionTimeout)
-	maps.DeleteFunc(r.changing, func(_ uint64, since time.Time) bool { return since.Before(oldest) })
 	maps.DeleteFunc(r.creating, func(_ replication.JobKey, since time.Time) bool { return since.Before(oldest) })
 }
 
@@ -298,8 +277,3 @@ func (r *Repair) remembered(now time.Time) []*messages.JobRow {
 }
 
 func (r *Repair) cluster() *messages.ClusterRow { return r.status.GetCluster() }
-
-// header carries the epoch with every order to a worker.
-func (r *Repair) header() *messages.Header {
-	return &messages.Header{EpochGeneration: r.cfg.Generation, EpochTerm: r.cfg.Term}
-}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"slices"
 	"testing"
 	"time"
@@ -18,11 +19,12 @@ import (
 // repairRig is repair with workers that remember their orders.
 type repairRig struct {
 	*mastertest.Rig
-	cfg    Config
-	orders map[string][]proto.Message
-	copies map[string][]*messages.VolumeReport // what workers report
-	grants []grantAt
-	lost   []*messages.ChangeMembers // that never came to the log; nil: all do
+	cfg     Config
+	orders  map[string][]proto.Message
+	copies  map[string][]*messages.VolumeReport // what workers report
+	grants  []grantAt
+	ordered map[string]string         // by worker: path of the actor that sent the newest order
+	lost    []*messages.ChangeMembers // that never came to the log; nil: all do
 }
 
 type grantAt struct {
@@ -34,11 +36,12 @@ type grantAt struct {
 func newRepairRig(t *testing.T, workers int) *repairRig {
 	y := &repairRig{
 		Rig: mastertest.New(t, workers), orders: make(map[string][]proto.Message),
-		copies: make(map[string][]*messages.VolumeReport),
+		copies: make(map[string][]*messages.VolumeReport), ordered: make(map[string]string),
 	}
 	y.cfg = Config{
 		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "catalog",
 		CoordinatorPath: "coordinator", WorkerPath: "worker", ReconcileTick: time.Second,
+		Path: "repair", MasterPath: "master",
 	}
 	y.Status.Cluster.Settings = &messages.Settings{}
 	y.Status.Cluster.NextVolume, y.Status.Cluster.NextReplicaGen = 100, 1000
@@ -48,6 +51,7 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 		}
 	}
 	y.Spawn("m", "coordinator", y.commits)
+	y.Start("m", "master", func() runtime.Actor { return NewSupervisor(y.cfg) })
 	y.Start("m", "repair", func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
 		y.send(node, &messages.CapacityReport{
@@ -84,6 +88,7 @@ func (y *repairRig) worker(ctx *runtime.Context, node string, msg any) {
 		})
 	case *messages.SettleVolume, *messages.VerifyCopy, *messages.DropCopy:
 		y.orders[node] = append(y.orders[node], m.(proto.Message))
+		y.ordered[node] = ctx.Sender().Id
 	case *messages.BandwidthGranted:
 		y.grants = append(y.grants, grantAt{y.World.Elapsed(), m.Bytes, m.Error.GetCode()})
 	}
@@ -95,7 +100,12 @@ func (y *repairRig) send(node string, msg proto.Message) {
 		return
 	}
 	host := y.World.Node(model.NodeID(node)).Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", "repair"), msg, host.Local("worker"))
+	to := "repair"
+	switch msg.(type) {
+	case *messages.SettleVolumeReply, *messages.VerifyCopyReply:
+		to = cmp.Or(y.ordered[node], to)
+	}
+	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local("worker"))
 }
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.

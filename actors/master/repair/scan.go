@@ -8,7 +8,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
-	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -54,7 +53,7 @@ func (r *Repair) adoptRecovered(
 		Volume: report.Volume, Tier: report.Tier, Generation: report.Generation, End: report.End,
 		Copies: []*messages.MemberRef{{Node: node, ReplicaGen: report.ReplicaGen}}, Cause: "found after a recovery",
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if r.took(ctx, "adopt a volume", o) && !o.Result.Created {
+		if took(ctx, "adopt a volume", o) && !o.Result.Created {
 			r.drop(ctx, node, report.Volume, report.ReplicaGen, unknown, "its volume was dropped")
 		}
 	})
@@ -67,7 +66,7 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
 		if row.MemberOn(node).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 				Volume: row.Id, Copies: []*messages.MemberRef{{Node: node}},
-			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { r.took(ctx, "report an absent copy", o) })
+			}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report an absent copy", o) })
 		}
 	}
 }
@@ -94,7 +93,7 @@ func (r *Repair) scanVolumes(ctx *runtime.Context) {
 		s := &scan{request: ctx.Rand() | 1, from: from, since: now}
 		r.scans[row.Id] = s
 		source := sources[ctx.Rand()%uint64(len(sources))]
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(source.Node), r.cfg.WorkerPath), &messages.ScanVolume{
+		ctx.Request(r.worker(ctx, source.Node), &messages.ScanVolume{
 			Header: &messages.Header{Request: s.request}, Volume: row.Id, From: from, Below: below,
 			SkipDamaged: damaged,
 		})
@@ -130,7 +129,7 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 		r.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path,
 		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			if !r.took(ctx, "store a record under /lost+found", o) {
+			if !took(ctx, "store a record under /lost+found", o) {
 				return
 			}
 			if left--; left == 0 {
@@ -144,7 +143,7 @@ func (r *Repair) markScanned(ctx *runtime.Context, s *scan, m *messages.ScanVolu
 	r.Propose(ctx, &messages.Command{Kind: &messages.Command_MarkScanned{MarkScanned: &messages.MarkScanned{
 		Volume: m.Volume, From: s.from, Below: m.Below,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if r.took(ctx, "mark a range as scanned", o) {
+		if took(ctx, "mark a range as scanned", o) {
 			delete(r.scans, m.Volume)
 			r.readCatalog(ctx)
 		}

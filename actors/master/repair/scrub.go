@@ -2,88 +2,54 @@ package repair
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// driveScrubs advances each active scrub job until all reachable workers have checked their copies.
-func (r *Repair) driveScrubs(ctx *runtime.Context) {
-	for _, j := range r.status.Jobs {
-		if j.Kind == messages.JobKind_SCRUB && j.Active() {
-			r.driveScrub(ctx, j)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(r.scrubs)) {
-		if !r.job(id).Active() {
-			r.endScrubs(ctx, id)
-			delete(r.scrubs, id)
-		}
-	}
-}
-
-// endScrubs stops the workers that still check copies for a job that was cancelled.
-func (r *Repair) endScrubs(ctx *runtime.Context, job uint64) {
-	for _, node := range r.status.WorkerNodes {
-		if reply := r.scrubs[job][node]; reply != nil && !reply.Finished {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath),
-				&messages.ScrubCopies{Header: r.header(), Job: job, Pause: true})
-		}
-	}
-}
-
-func (r *Repair) driveScrub(ctx *runtime.Context, j *messages.JobRow) {
-	seen := r.scrubs[j.Id]
-	if seen == nil {
-		seen = make(map[string]*messages.ScrubCopiesReply)
-		r.scrubs[j.Id] = seen
-	}
-	var found []string
-	total, done, waiting, nodes := uint64(0), uint64(0), uint64(0), uint64(0)
-	for i, node := range r.status.WorkerNodes {
-		if r.status.Workers[i].State == messages.WorkerState_LEFT {
-			continue
-		}
-		nodes++
-		reply := seen[node]
+// scrub orders all reachable workers to check their copies. It returns the findings so far, and whether all are done.
+func (j *job) scrub(ctx *runtime.Context) (found []string, finished bool) {
+	var total, done, waiting uint64
+	for _, w := range j.work.Targets {
+		reply := j.scrubbed[w.Node]
 		total, done = total+reply.GetTotalBytes(), done+reply.GetDoneBytes()
 		if reply.GetDamaged() > 0 {
-			found = append(found,
-				fmt.Sprintf(
-					"%d damaged copies were found on %s; each is replaced from an intact copy, if one exists",
-					reply.Damaged, node))
+			found = append(found, fmt.Sprintf(
+				"%d damaged copies were found on %s; each is replaced from an intact copy, if one exists",
+				reply.Damaged, w.Node))
 		}
 		switch {
 		case reply.GetFinished():
-			continue
-		case r.status.Workers[i].State >= messages.WorkerState_UNREACHABLE:
-			found = append(found, node+" is away; its copies are not checked now")
-			continue
+		case w.State >= messages.WorkerState_UNREACHABLE:
+			found = append(found, w.Node+" is away; its copies are not checked now")
+		case !w.Reporting:
+			waiting++
+			found = append(found, w.Node+" has not reported to this master yet")
+		default:
+			waiting++
+			ctx.Request(j.worker(ctx, w.Node), &messages.ScrubCopies{
+				Header: j.header(), Job: j.id(), BytesPerSecond: j.work.Job.BytesPerSecond,
+				Pause: j.work.Job.State == messages.JobState_PAUSED,
+			})
 		}
-		waiting++
-		if !r.space[node].Present(ctx.Now()) { // this master is new and has no report of it yet
-			found = append(found, node+" has not reported to this master yet")
-			continue
-		}
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath), &messages.ScrubCopies{
-			Header: r.header(), Job: j.Id, BytesPerSecond: j.BytesPerSecond, Pause: j.State == messages.JobState_PAUSED,
-		})
 	}
-	t := r.tallyOf(j)
-	t.totalBytes, t.doneBytes = max(t.totalBytes, total), done
-	t.totalItems, t.doneItems = max(t.totalItems, nodes), nodes-waiting
-	if waiting == 0 {
-		r.endJob(ctx, j, found)
-		return
-	}
-	r.reportJob(ctx, j, found, nil)
+	nodes := uint64(len(j.work.Targets))
+	j.totalBytes, j.doneBytes = max(j.totalBytes, total), done
+	j.totalItems, j.doneItems = max(j.totalItems, nodes), nodes-waiting
+	return found, waiting == 0
 }
 
-func (r *Repair) onScrubbed(m *messages.ScrubCopiesReply) {
-	if seen := r.scrubs[m.Job]; seen != nil && m.Error == nil {
-		seen[m.Node] = m
+// stopScrub pauses the workers that still check copies. If the job is still active, the next master resumes them.
+func (j *job) stopScrub(ctx *runtime.Context) {
+	for _, w := range j.work.GetTargets() {
+		if reply := j.scrubbed[w.Node]; reply != nil && !reply.Finished {
+			ctx.Request(j.worker(ctx, w.Node), &messages.ScrubCopies{Header: j.header(), Job: j.id(), Pause: true})
+		}
+	}
+}
+
+func (j *job) onScrubbed(m *messages.ScrubCopiesReply) {
+	if m.Job == j.id() && m.Error == nil {
+		j.scrubbed[m.Node] = m
 	}
 }

@@ -2,127 +2,105 @@ package repair
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
-	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
-const (
-	// settlePause is the delay before a failed copy is retried. It doubles with each failure.
-	settlePause    = 10 * time.Second
-	settlePauseMax = 5 * time.Minute
-	// failureKept is how long a failure is remembered after that delay, to see whether the next try fails, too.
-	failureKept = time.Minute
-)
+// copying is a copy that a worker has the order to settle or to verify.
+type copying struct {
+	step  uint64
+	check bool      // the order is VerifyCopy, for an already verified copy
+	sent  time.Time // when the order was last sent
+	ended bool      // the planner may list the step until the report arrives
+	row   *messages.VolumeRow
+	node  string
+	job   uint64 // whose bandwidth it uses; 0 if the copy was written in place
+}
 
-// act takes one step of the plan.
-func (r *Repair) act(ctx *runtime.Context, s *replication.Step) {
-	row := r.rows[s.Volume]
-	if row == nil {
-		return
-	}
-	switch s.Kind {
-	case replication.AddReplica:
-		r.changeMembers(ctx, row, s, nil)
-	case replication.RemoveReplica:
-		if m := row.MemberOn(s.Node); m != nil {
-			r.changeMembers(ctx, row, s, m)
+// takeSteps starts the new steps, repeats unanswered orders, and forgets the steps that the planner has withdrawn.
+func (j *job) takeSteps(ctx *runtime.Context) {
+	before := j.copies
+	j.copies = make(map[replication.Copy]*copying)
+	for _, s := range j.work.Steps {
+		kind, m := replication.Kind(s.Kind), s.Volume.MemberOn(s.Node)
+		if kind == replication.AddReplica || kind == replication.RemoveReplica {
+			j.changeMembers(ctx, s, m)
+			continue
 		}
-	case replication.Settle, replication.Check:
-		r.settle(ctx, row, s)
+		key := replication.Copy{Volume: s.Volume.Id, Node: s.Node}
+		c := before[key]
+		if c == nil || c.step != s.Id {
+			// The step's job, if any, replaces the one that created the copy.
+			c = &copying{step: s.Id, check: kind == replication.Check, node: s.Node, job: cmp.Or(j.id(), m.Job)}
+		}
+		j.copies[key], c.row = c, s.Volume
+		switch {
+		case c.ended:
+		case m.Verified && !c.check: // the outcome is on the way, or a restart has lost it
+			j.settled(ctx, c)
+		case c.sent.IsZero() || ctx.Now().Sub(c.sent) >= orderAgain:
+			j.order(ctx, c, m)
+		}
 	}
 }
 
-// changeMembers proposes to add or remove a member of a volume. The copy is created or deleted only after the change is
-// committed.
-func (r *Repair) changeMembers(
-	ctx *runtime.Context, row *messages.VolumeRow, s *replication.Step, remove *messages.VolumeMember,
-) {
-	if _, busy := r.changing[row.Id]; busy {
-		return
-	}
-	r.changing[row.Id] = ctx.Now()
-	change := &messages.ChangeMembers{Volume: row.Id, Generation: row.Generation, Job: r.jobID(s.Job), Cause: s.Why}
+// changeMembers proposes to add a member to a volume, or to remove one. The copy is created or deleted only after the
+// change is committed.
+func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *messages.VolumeMember) {
+	row := s.Volume
+	change := &messages.ChangeMembers{Volume: row.Id, Generation: row.Generation, Job: j.id(), Cause: s.Why}
 	for _, m := range row.Members {
 		change.Expect = append(change.Expect, &messages.MemberRef{Node: m.Node, ReplicaGen: m.ReplicaGen})
 	}
-	if remove == nil {
+	if replication.Kind(s.Kind) == replication.AddReplica {
 		change.Add = []string{s.Node}
 	} else {
 		change.Remove = []*messages.MemberRef{{Node: remove.Node, ReplicaGen: remove.ReplicaGen}}
 	}
-	volume := row.Id
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}},
-		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			delete(r.changing, volume)
-			if !r.took(ctx, "change the members of a volume", o) {
-				return
-			}
-			ctx.Log().Info("the members of a volume have changed", "volume", volume, "worker", s.Node,
-				"step", s.Kind.String(), "job", change.Job, "cause", s.Why)
-			if remove != nil {
-				delete(r.copies, replication.Copy{Volume: volume, Node: remove.Node})
-				r.behind[remove.Node] = reportsBehind
-			}
-			if remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
-				r.drop(ctx, remove.Node, volume, remove.ReplicaGen, false, s.Why)
-			}
-			r.readCatalog(ctx)
-		})
+	cmd := &messages.Command{Kind: &messages.Command_ChangeMembers{ChangeMembers: change}}
+	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
+		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "worker", s.Node,
+			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
+		if change.Remove == nil {
+			return
+		}
+		j.report(ctx, &messages.StepReport{Node: s.Node, UsageChanged: true})
+		if !remove.Unreported { // an unreported copy may be the longest; the sweep decides
+			j.drop(ctx, s.Node, row.Id, remove.ReplicaGen, false, s.Why)
+		}
+	})
 }
 
-// took reports whether a command took effect. If another change came first, the next plan sees it.
-func (r *Repair) took(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
-	if err := o.Result.Err(what); model.CodeOf(err) == model.CodeConflict {
-		ctx.Log().Info("a step of repair was overtaken by another change", "step", what, "reason", err.Error())
-		return false
-	}
-	return propose.TookEffect(ctx, what, o)
-}
-
-// settle orders a worker to complete its copy, or to read and verify one that the catalog has as complete.
-func (r *Repair) settle(ctx *runtime.Context, row *messages.VolumeRow, s *replication.Step) {
-	key := replication.Copy{Volume: row.Id, Node: s.Node}
-	m := row.MemberOn(s.Node)
-	if m == nil || r.copies[key] != nil {
-		return
-	}
-	job := cmp.Or(s.JobID, m.Job) // the step's job, if any, replaces the one that created the copy
-	r.copies[key] = &copying{
-		job: job, bytes: s.Bytes, from: s.From, sent: ctx.Now(), check: s.Kind == replication.Check,
-	}
-	r.order(ctx, row, m, r.copies[key])
-}
-
-func (r *Repair) order(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, c *copying) {
-	to := ctx.Runtime().Peer(model.NodeID(m.Node), r.cfg.WorkerPath)
+// order tells a worker to complete its copy, or to read and verify one that the catalog has as complete. A repeated
+// order does not restart the work.
+func (j *job) order(ctx *runtime.Context, c *copying, m *messages.VolumeMember) {
+	row := c.row
+	c.sent = ctx.Now()
 	if c.check {
-		ctx.Request(to, &messages.VerifyCopy{
-			Header: r.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
+		ctx.Request(j.worker(ctx, m.Node), &messages.VerifyCopy{
+			Header: j.header(), Volume: row.Id, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 			SealedEnd: row.SealedEnd,
 		})
 		return
 	}
 	order := &messages.SettleVolume{
-		Header: r.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
+		Header: j.header(), Volume: row.Id, Tier: row.Tier, Generation: row.Generation, ReplicaGen: m.ReplicaGen,
 		SealedEnd: row.SealedEnd, GenerationStart: row.GenerationStart, Digest: row.Digest, Job: c.job,
-		Replace: m.Damaged,
+		Replace: m.Damaged, Sources: sources(row, m.Node),
 	}
-	order.Sources = r.sources(row, m.Node)
 	if row.Recovered {
-		order.KeepTailBelow = r.cluster().AdoptBelow
+		order.KeepTailBelow = j.work.AdoptBelow
 	}
-	ctx.Request(to, order)
+	ctx.Request(j.worker(ctx, m.Node), order)
 }
 
 // sources returns the workers from which a copy may be fetched: complete copies first, never a damaged one. If the
 // volume was sealed without a digest, any member may hold a part.
-func (r *Repair) sources(row *messages.VolumeRow, node string) []string {
+func sources(row *messages.VolumeRow, node string) []string {
 	var whole, others []string
 	for _, m := range row.Members {
 		switch {
@@ -136,188 +114,87 @@ func (r *Repair) sources(row *messages.VolumeRow, node string) []string {
 	return append(whole, others...)
 }
 
-// repeatOrders repeats orders that were not answered. It does not restart a copy that the worker is still making.
-func (r *Repair) repeatOrders(ctx *runtime.Context) {
-	now := ctx.Now()
-	for _, row := range r.status.Volumes {
-		for _, m := range row.Members {
-			c := r.copies[replication.Copy{Volume: row.Id, Node: m.Node}]
-			if c != nil && now.Sub(c.sent) >= orderAgain {
-				c.sent = now
-				r.order(ctx, row, m, c)
-			}
-		}
-	}
+// end reports the end of a step to the planner.
+func (j *job) end(ctx *runtime.Context, c *copying, m *messages.StepReport) {
+	c.ended, m.EndedStep, m.Volume, m.Node = true, c.step, c.row.Id, c.node
+	j.report(ctx, m)
 }
 
-func (r *Repair) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
-	key := replication.Copy{Volume: m.Volume, Node: m.Node}
-	c := r.copies[key]
-	if c == nil || c.check {
+func (j *job) onSettled(ctx *runtime.Context, m *messages.SettleVolumeReply) {
+	c := j.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]
+	if c == nil || c.ended || c.check {
 		return
 	}
-	if err := m.Error.Err("settle volume"); err != nil {
-		delete(r.copies, key)
-		if !r.isSuspended(c.job) {
-			r.fail(ctx, key, err)
-		}
-		r.truncate(ctx, m)
-		r.missing(ctx, m)
+	if m.Error != nil {
+		j.end(ctx, c, &messages.StepReport{Error: m.Error})
+		j.truncate(ctx, c.row, m)
+		j.missing(ctx, c.row, m)
 		return
 	}
 	if c.job != 0 { // each byte has just come from another copy, or was read
-		r.verified[key] = verifiedCopy{m.ReplicaGen, ctx.Now()}
+		j.report(ctx, &messages.StepReport{Volume: m.Volume, Node: m.Node, SoundReplicaGen: m.ReplicaGen})
 	}
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
+	j.Propose(ctx, &messages.Command{Kind: &messages.Command_VerifyMember{VerifyMember: &messages.VerifyMember{
 		Volume: m.Volume, Generation: m.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Digest: m.Digest,
 		End: m.End,
 	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		switch err := o.Result.Err("verify a copy"); {
-		case err != nil:
-			delete(r.copies, key)
-			r.fail(ctx, key, err)
-		case o.Dropped:
-			delete(r.copies, key)
+		case c.ended:
+		case err != nil || o.Dropped:
+			j.end(ctx, c, &messages.StepReport{Error: messages.FromError(err)})
 		default:
-			delete(r.failed, key)
-			if c.job != 0 { // otherwise the copy was written in place, and its space is already counted
-				r.behind[m.Node] = reportsBehind
-			}
-			r.count(key, c)
-			r.readCatalog(ctx)
+			j.settled(ctx, c)
 		}
 	})
 }
 
-// isSuspended reports whether a job was paused or cancelled. Its copies stop where they are, and that is no failure.
-func (r *Repair) isSuspended(job uint64) bool {
-	s := r.job(job).GetState()
-	return s == messages.JobState_PAUSED || s == messages.JobState_CANCELLED
+// settled counts a copy that the catalog has as verified. The space of a copy that was written in place is not new.
+func (j *job) settled(ctx *runtime.Context, c *copying) {
+	j.doneBytes += c.row.SealedEnd
+	j.doneItems++
+	j.end(ctx, c, &messages.StepReport{Succeeded: true, UsageChanged: c.job != 0})
 }
 
 // onVerified handles the outcome of VerifyCopy: the copy was read to its end, or could not be.
-func (r *Repair) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
-	key := replication.Copy{Volume: m.Volume, Node: m.Node}
-	row := r.rows[m.Volume]
-	member, c := row.MemberOn(m.Node), r.copies[key]
-	if c == nil || !c.check || member.GetReplicaGen() != m.ReplicaGen {
+func (j *job) onVerified(ctx *runtime.Context, m *messages.VerifyCopyReply) {
+	c := j.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]
+	if c == nil || c.ended || !c.check || c.row.MemberOn(m.Node).ReplicaGen != m.ReplicaGen {
 		return
 	}
-	delete(r.copies, key)
 	switch err := m.Error.Err("verify a copy"); model.CodeOf(err) {
 	case "":
-		delete(r.failed, key)
-		r.verified[key] = verifiedCopy{m.ReplicaGen, ctx.Now()}
-		r.readCatalog(ctx)
+		j.end(ctx, c, &messages.StepReport{Succeeded: true, SoundReplicaGen: m.ReplicaGen})
 	case model.CodeCorrupt, model.CodeConflict:
-		r.markDamaged(ctx, row, member, err.Error())
+		j.end(ctx, c, &messages.StepReport{})
+		j.markDamaged(ctx, c.row, c.row.MemberOn(m.Node), err.Error())
 	default:
-		r.fail(ctx, key, err)
-		if x := r.failed[key]; x != nil {
-			x.check = true
-		}
+		j.end(ctx, c, &messages.StepReport{Error: m.Error})
 	}
 }
 
 // truncate logs a loss: the only holder of a volume is back, and its disk kept less than
 // was committed (a tier without fsync, and a power loss). Nobody else can have the rest.
-func (r *Repair) truncate(ctx *runtime.Context, m *messages.SettleVolumeReply) {
-	row := r.rows[m.Volume]
+func (j *job) truncate(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	if !m.Intact || len(row.GetMembers()) != 1 || row.Members[0].Verified || row.Members[0].Damaged ||
 		m.End >= row.SealedEnd {
 		return
 	}
-	if _, busy := r.changing[row.Id]; busy {
-		return
-	}
-	r.changing[row.Id] = ctx.Now()
-	ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id, "worker", m.Node,
-		"from", m.End, "to", row.CommittedEnd)
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_TruncateVolume{TruncateVolume: &messages.TruncateVolume{
-		Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: m.End,
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(r.changing, row.Id)
-		if r.took(ctx, "truncate a volume", o) {
-			delete(r.failed, replication.Copy{Volume: row.Id, Node: m.Node})
-			r.readCatalog(ctx)
-		}
+	j.edit(ctx, row.Id, "truncate a volume", &messages.Command{Kind: &messages.Command_TruncateVolume{
+		TruncateVolume: &messages.TruncateVolume{
+			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, End: m.End,
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Error("a part of a volume is lost with the only disk that held it", "volume", row.Id,
+			"worker", m.Node, "from", m.End, "to", row.CommittedEnd)
+		j.report(ctx, &messages.StepReport{Volume: row.Id, Node: m.Node, Succeeded: true})
 	})
 }
 
 // missing marks a copy as damaged if its worker has no file for it although it had taken appends.
-func (r *Repair) missing(ctx *runtime.Context, m *messages.SettleVolumeReply) {
-	row := r.rows[m.Volume]
+func (j *job) missing(ctx *runtime.Context, row *messages.VolumeRow, m *messages.SettleVolumeReply) {
 	member := row.MemberOn(m.Node)
-	if m.Error.GetDetails()[model.DetailReason] != model.ReasonAbsent || member.GetReplicaGen() != m.ReplicaGen ||
-		member == nil || member.Job != 0 || member.Verified || member.Damaged {
-		return
+	if m.Error.Details[model.DetailReason] == model.ReasonAbsent && member.ReplicaGen == m.ReplicaGen &&
+		member.Job == 0 && !member.Verified && !member.Damaged {
+		j.markDamaged(ctx, row, member, "its file is gone")
 	}
-	r.markDamaged(ctx, row, member, "its file is gone")
-}
-
-// fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
-// worker does not count as a failure.
-func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, err error) {
-	switch model.CodeOf(err) {
-	case model.CodeOverloaded:
-		return
-	case model.CodeStaleEpoch:
-		ctx.Log().Warn("a worker follows a newer master", "worker", key.Node, "error", err)
-		return
-	}
-	x := r.failed[key]
-	if x == nil {
-		x = &failure{}
-		r.failed[key] = x
-	}
-	x.times++
-	pause := min(settlePause<<min(x.times-1, 5), settlePauseMax)
-	x.reason, x.until = err.Error(), ctx.Now().Add(pause)
-	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
-}
-
-// onDamaged marks a copy of a sealed volume as damaged. The next plan replaces it.
-func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
-	row := r.rows[m.Volume]
-	member := row.MemberOn(m.Node)
-	if member == nil || member.ReplicaGen != m.ReplicaGen || member.Damaged || row.State == messages.VolumeState_OPEN {
-		return
-	}
-	r.markDamaged(ctx, row, member, m.Cause)
-}
-
-func (r *Repair) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, cause string) {
-	if _, busy := r.changing[row.Id]; busy {
-		return // the worker, or the next sweep, reports it again
-	}
-	r.changing[row.Id] = ctx.Now()
-	volume := row.Id
-	ctx.Log().Error("a copy is damaged", "volume", volume, "worker", m.Node, "cause", cause)
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_MarkDamaged{MarkDamaged: &messages.MarkDamaged{
-		Volume: volume, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Cause: clipText(cause),
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		delete(r.changing, volume)
-		if r.took(ctx, "mark a copy as damaged", o) {
-			r.readCatalog(ctx)
-		}
-	})
-}
-
-// clipText shortens a text to fit into a row.
-func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
-
-// drop orders a worker to delete a copy that no row has.
-func (r *Repair) drop(ctx *runtime.Context, node string, volume, replicaGen uint64, setAside bool, cause string) {
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath), &messages.DropCopy{
-		Header: r.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
-	})
-}
-
-func (r *Repair) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
-	if m.Error != nil {
-		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Node,
-			"error", m.Error.Message)
-		return
-	}
-	r.behind[m.Node] = reportsBehind
 }

@@ -8,8 +8,6 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog"
-	"tiercel/cluster/model"
-	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -73,7 +71,7 @@ func (r *Repair) requestPage(ctx *runtime.Context, node string, s *sweep, after 
 	s.request, s.requestedAt = ctx.Rand()|1, ctx.Now()
 	m := &messages.ReportVolumes{Header: r.header(), After: after}
 	m.Header.Request = s.request
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), r.cfg.WorkerPath), m)
+	ctx.Request(r.worker(ctx, node), m)
 }
 
 func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
@@ -167,16 +165,12 @@ func wrongCopy(row *messages.VolumeRow, m *messages.VolumeMember, report *messag
 	return ""
 }
 
-// underWay returns the copies of a job that are in progress.
-func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
-	for _, row := range r.status.GetVolumes() {
-		for _, m := range row.Members {
-			if c := r.copies[replication.Copy{Volume: row.Id, Node: m.Node}]; c != nil && c.job == job {
-				out = append(out, &messages.PlannedMove{
-					Volume: row.Id, From: c.from, To: m.Node, Bytes: row.SealedEnd, Why: "under way",
-				})
-			}
-		}
+// onDamaged marks a copy of a sealed volume as damaged. The next plan replaces it.
+func (r *Repair) onDamaged(ctx *runtime.Context, m *messages.CopyDamaged) {
+	row := r.rows[m.Volume]
+	member := row.MemberOn(m.Node)
+	if member == nil || member.ReplicaGen != m.ReplicaGen || member.Damaged || row.State == messages.VolumeState_OPEN {
+		return
 	}
-	return out
+	r.markDamaged(ctx, row, member, m.Cause)
 }

@@ -1,0 +1,115 @@
+package repair
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+// assignment is a step that orders a worker. It counts against the limits of the plan until its job reports its end.
+type assignment struct {
+	replication.Step
+	id, replicaGen uint64
+}
+
+const (
+	// settlePause is the delay before a failed copy is retried. It doubles with each failure.
+	settlePause    = 10 * time.Second
+	settlePauseMax = 5 * time.Minute
+	// failureKept is how long a failure is remembered after that delay, to see whether the next try fails, too.
+	failureKept = time.Minute
+)
+
+// assignSteps adds the new steps of the plan, and those still in progress, to the work of their jobs.
+func (r *Repair) assignSteps(work map[uint64]*messages.JobWork) {
+	add := func(id uint64, s replication.Step) {
+		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
+			Id: id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why,
+		})
+	}
+	for _, s := range r.output.Steps {
+		key := replication.Copy{Volume: s.Volume, Node: s.Node}
+		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
+			add(0, s)
+		} else if r.copies[key] == nil {
+			r.step++
+			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Node).GetReplicaGen()}
+		}
+	}
+	for _, a := range r.assignments() {
+		add(a.id, a.Step)
+	}
+}
+
+// assignments returns the steps in progress, oldest first.
+func (r *Repair) assignments() []*assignment {
+	return slices.SortedFunc(maps.Values(r.copies), func(a, b *assignment) int { return cmp.Compare(a.id, b.id) })
+}
+
+func (r *Repair) onStepReport(ctx *runtime.Context, m *messages.StepReport) {
+	if remote(ctx) {
+		return
+	}
+	key := replication.Copy{Volume: m.Volume, Node: m.Node}
+	if m.SoundReplicaGen != 0 {
+		r.verified[key] = verifiedCopy{m.SoundReplicaGen, ctx.Now()}
+	}
+	if m.UsageChanged {
+		r.behind[m.Node] = reportsBehind
+	}
+	if a := r.copies[key]; a != nil && a.id == m.EndedStep {
+		delete(r.copies, key)
+		check := a.Kind == replication.Check
+		if m.Error != nil && (check || !r.isSuspended(a.JobID)) {
+			r.fail(ctx, key, check, m.Error.Err(a.Kind.String()))
+		}
+	}
+	if m.Succeeded {
+		delete(r.failed, key)
+		r.readCatalog(ctx)
+	}
+}
+
+// fail notes that a copy could not be made. It is tried again after a pause that doubles each time. An overloaded
+// worker does not count as a failure.
+func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, err error) {
+	switch model.CodeOf(err) {
+	case model.CodeOverloaded:
+		return
+	case model.CodeStaleEpoch:
+		ctx.Log().Warn("a worker follows a newer master", "worker", key.Node, "error", err)
+		return
+	}
+	x := r.failed[key]
+	if x == nil {
+		x = &failure{}
+		r.failed[key] = x
+	}
+	x.times++
+	pause := min(settlePause<<min(x.times-1, 5), settlePauseMax)
+	x.reason, x.until, x.check = err.Error(), ctx.Now().Add(pause), check
+	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
+}
+
+// isSuspended reports whether a job is paused or aborted. Its copies stop where they are, and that is no failure.
+func (r *Repair) isSuspended(job uint64) bool {
+	return r.job(job).GetState() == messages.JobState_PAUSED || r.job(job).Aborted()
+}
+
+// underWay returns the copies of a job that are in progress.
+func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
+	for _, a := range r.assignments() {
+		if a.JobID == job {
+			out = append(out, &messages.PlannedMove{
+				Volume: a.Volume, From: a.From, To: a.Node, Bytes: a.Bytes, Why: "under way",
+			})
+		}
+	}
+	return out
+}

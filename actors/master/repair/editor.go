@@ -1,0 +1,104 @@
+package repair
+
+import (
+	"maps"
+	"strings"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/master/propose"
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// editor changes volume rows and deletes copies. The planner and each job have their own; the catalog rejects a change
+// that another one has overtaken.
+type editor struct {
+	propose.Proposer
+	cfg      Config
+	changing map[uint64]time.Time // volumes with a proposal in flight
+}
+
+func newEditor(cfg Config) editor {
+	return editor{Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, changing: make(map[uint64]time.Time)}
+}
+
+// expire forgets the proposals whose outcome was lost.
+func (e *editor) expire(now time.Time) {
+	e.Expire(now)
+	maps.DeleteFunc(e.changing, func(_ uint64, since time.Time) bool { return now.Sub(since) > decisionTimeout })
+}
+
+// edit proposes a change of a volume, unless one is in flight. If it takes effect, edit calls then and requests a plan.
+func (e *editor) edit(
+	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
+) {
+	if _, busy := e.changing[volume]; busy {
+		return
+	}
+	e.changing[volume] = ctx.Now()
+	e.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		delete(e.changing, volume)
+		if took(ctx, what, o) {
+			then(ctx)
+			e.report(ctx, &messages.StepReport{Succeeded: true})
+		}
+	})
+}
+
+// took reports whether a command took effect. If another change came first, the next plan sees it.
+func took(ctx *runtime.Context, what string, o *messages.CommitOutcome) bool {
+	if err := o.Result.Err(what); model.CodeOf(err) == model.CodeConflict {
+		ctx.Log().Info("a step of repair was overtaken by another change", "step", what, "reason", err.Error())
+		return false
+	}
+	return propose.TookEffect(ctx, what, o)
+}
+
+// markDamaged marks a copy as damaged. If the volume is busy, the worker or the next sweep reports the damage again.
+func (e *editor) markDamaged(ctx *runtime.Context, row *messages.VolumeRow, m *messages.VolumeMember, cause string) {
+	e.edit(ctx, row.Id, "mark a copy as damaged", &messages.Command{Kind: &messages.Command_MarkDamaged{
+		MarkDamaged: &messages.MarkDamaged{
+			Volume: row.Id, Generation: row.Generation, Node: m.Node, ReplicaGen: m.ReplicaGen, Cause: clipText(cause),
+		},
+	}}, func(ctx *runtime.Context) {
+		ctx.Log().Error("a copy is damaged", "volume", row.Id, "worker", m.Node, "cause", cause)
+	})
+}
+
+// clipText shortens a text to fit into a row.
+func clipText(s string) string { return strings.ToValidUTF8(s[:min(len(s), 500)], "") }
+
+// drop orders a worker to delete a copy that no row has.
+func (e *editor) drop(ctx *runtime.Context, node string, volume, replicaGen uint64, setAside bool, cause string) {
+	ctx.Request(e.worker(ctx, node), &messages.DropCopy{
+		Header: e.header(), Volume: volume, ReplicaGen: replicaGen, SetAside: setAside, Cause: clipText(cause),
+	})
+}
+
+func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
+	if m.Error != nil {
+		ctx.Log().Warn("a copy that is not needed could not be deleted", "volume", m.Volume, "worker", m.Node,
+			"error", m.Error.Message)
+		return
+	}
+	e.report(ctx, &messages.StepReport{Node: m.Node, UsageChanged: true})
+}
+
+func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
+	ctx.Request(ctx.Runtime().Local(e.cfg.Path), m)
+}
+
+// remote reports whether a message lacks a sender on this node. The messages of jobs.proto are ignored then.
+func remote(ctx *runtime.Context) bool { return ctx.Sender().GetAddress() != ctx.Self().Address }
+
+func (e *editor) worker(ctx *runtime.Context, node string) *actor.PID {
+	return ctx.Runtime().Peer(model.NodeID(node), e.cfg.WorkerPath)
+}
+
+// header carries the epoch with every order to a worker.
+func (e *editor) header() *messages.Header {
+	return &messages.Header{EpochGeneration: e.cfg.Generation, EpochTerm: e.cfg.Term}
+}

@@ -1,0 +1,114 @@
+package repair
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+// job is the actor of one job. It executes the job's steps and logs its progress and its end. After a restart it
+// continues from the next JobWork, which has the job's row and all steps in progress.
+type job struct {
+	editor
+	work     *messages.JobWork // the newest; nil before the first
+	copies   map[replication.Copy]*copying
+	scrubbed map[string]*messages.ScrubCopiesReply // the newest of each worker
+
+	// The progress, which is newer than the row.
+	doneBytes, doneItems   uint64
+	totalBytes, totalItems uint64
+	reported, ending       time.Time // when the progress and the end were last proposed
+}
+
+// reportJobEvery is the minimum interval between two progress entries of a job in the log.
+const reportJobEvery = 2 * time.Second
+
+// Receive handles one message; each case is one line.
+func (j *job) Receive(ctx *runtime.Context, msg any) {
+	switch m := msg.(type) {
+	case *actor.Started:
+		j.Start(ctx)
+	case *actor.Stopping:
+		j.stopScrub(ctx)
+	case *messages.JobWork:
+		j.onWork(ctx, m)
+	case *messages.CommitReply:
+		j.OnOutcomes(ctx, m)
+	case *messages.SettleVolumeReply:
+		j.onSettled(ctx, m)
+	case *messages.VerifyCopyReply:
+		j.onVerified(ctx, m)
+	case *messages.DropCopyReply:
+		j.onDropped(ctx, m)
+	case *messages.ScrubCopiesReply:
+		j.onScrubbed(m)
+	}
+}
+
+func (j *job) id() uint64 { return j.work.GetJob().GetId() }
+
+func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
+	if remote(ctx) {
+		return
+	}
+	if row := w.Job; j.work == nil && row != nil {
+		j.doneBytes, j.doneItems = row.DoneBytes, row.DoneItems
+		j.totalBytes, j.totalItems = row.TotalBytes, row.TotalItems
+	}
+	j.work = w
+	j.expire(ctx.Now())
+	j.takeSteps(ctx)
+	blockers, done := w.Blockers, w.Done
+	switch w.Job.GetKind() {
+	case messages.JobKind_JOB_KIND_UNSPECIFIED:
+		return // steps of no job have no row to report to
+	case messages.JobKind_SCRUB:
+		blockers, done = j.scrub(ctx)
+	case messages.JobKind_COMPACTION: // the compactor moves the records, and every decrease counts as done
+		j.totalBytes, j.totalItems = max(j.totalBytes, w.RemainingBytes), max(j.totalItems, w.RemainingItems)
+		j.doneBytes, j.doneItems = j.totalBytes-w.RemainingBytes, j.totalItems-w.RemainingItems
+	default: // work that became unnecessary, for example because a worker returned, does not count as done
+		j.totalBytes, j.totalItems = j.doneBytes+w.RemainingBytes, j.doneItems+w.RemainingItems
+	}
+	j.logProgress(ctx, firstOf(blockers, 16), done)
+}
+
+// logProgress writes the job's progress into its row, at most once per reportJobEvery, and ends the job if it is done.
+func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
+	row, now := j.work.Job, ctx.Now()
+	update := &messages.UpdateJob{
+		Id: row.Id, OwnerGeneration: j.cfg.Generation, OwnerTerm: j.cfg.Term,
+		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16),
+		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes, TotalItems: j.totalItems, DoneItems: j.doneItems,
+	}
+	same := row.TotalBytes == j.totalBytes && row.DoneBytes == j.doneBytes && row.TotalItems == j.totalItems &&
+		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) &&
+		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
+	if now.Sub(j.ending) < decisionTimeout || !done && (same || now.Sub(j.reported) < reportJobEvery) {
+		return
+	}
+	j.reported = now
+	j.Propose(ctx, &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: update}},
+		func(ctx *runtime.Context, o *messages.CommitOutcome) { took(ctx, "report a job", o) })
+	if done {
+		j.ending = now
+		j.endJob(ctx, row, messages.JobState_DONE, "")
+	}
+}
+
+// endJob logs the final state of a job.
+func (e *editor) endJob(ctx *runtime.Context, row *messages.JobRow, to messages.JobState, cause string) {
+	e.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{
+		ChangeJobState: &messages.ChangeJobState{Id: row.Id, To: to, Cause: clipText(cause)},
+	}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if took(ctx, "end a job", o) {
+			ctx.Log().Info("a job has ended", "job", row.Id, "kind", row.Kind.String(), "subject", row.Subject,
+				"state", to.String())
+		}
+	})
+}
