@@ -57,8 +57,8 @@ func (p *probe) current(j *messages.JobRow) *messages.JobRow {
 	return jobs[slices.IndexFunc(jobs, func(x *messages.JobRow) bool { return x.Id == j.Id })]
 }
 
-// copiesOf counts the copies that a job has added.
-func (p *probe) copiesOf(j *messages.JobRow) (n int) {
+// addedBy counts the copies that a job has added.
+func (p *probe) addedBy(j *messages.JobRow) (n int) {
 	for _, row := range p.catalogRows() {
 		for _, m := range row.Members {
 			if m.Job == j.Id {
@@ -112,7 +112,7 @@ func TestStory_AJobThatKeepsCrashingFailsAloneAndIsRetried(t *testing.T) {
 				time.Minute), "the job is not marked as failed")
 			failedAt := w.Elapsed()
 			require.NotEmpty(t, p.bringing(j.Id))
-			copies := p.copiesOf(j) - len(p.bringing(j.Id))
+			copies := p.addedBy(j) - len(p.bringing(j.Id))
 
 			list := ask[*messages.ListJobsReply](p, gatewayPath, &messages.ListJobs{Header: p.header(), Id: j.Id})
 			require.Len(t, list.Jobs, 1)
@@ -121,7 +121,7 @@ func TestStory_AJobThatKeepsCrashingFailsAloneAndIsRetried(t *testing.T) {
 			assert.Zero(t, p.host.node.Counters().Escalations.Load())
 
 			w.Run(20 * time.Second)
-			assert.LessOrEqual(t, p.copiesOf(j), copies, "an unfinished copy stays")
+			assert.LessOrEqual(t, p.addedBy(j), copies, "an unfinished copy stays")
 			if kind == messages.JobKind_DRAIN { // the work of a repair passes to an evacuation here
 				require.True(t, w.RunUntil(func() bool { return len(p.jobs(kind)) > 1 }, 2*time.Minute), "no retry")
 				assert.Greater(t, w.Elapsed()-failedAt, 55*time.Second, "retried too early")

@@ -13,7 +13,7 @@ import (
 )
 
 // repairing returns a rig in which job 5 has ordered w-1 to replace a damaged copy.
-func repairing(t *testing.T, clusterVersion uint64) *repairRig {
+func repairing(t *testing.T, clusterVersion uint32) *repairRig {
 	y := newRepairRig(t, 3)
 	y.Status.Cluster.ClusterVersion = clusterVersion
 	row := y.sealed(1, "w-1", "w-2", "w-3")
