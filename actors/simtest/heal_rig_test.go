@@ -14,7 +14,11 @@ import (
 // are sealed, and waits until every copy is where it should be.
 func filled(t *testing.T, seed uint64, nodes int) *probe {
 	t.Helper()
-	p := newProbeOf(t, Params{Seed: seed, Nodes: nodes, Still: true})
+	return fill(newProbeOf(t, Params{Seed: seed, Nodes: nodes, Still: true}))
+}
+
+func fill(p *probe) *probe {
+	p.t.Helper()
 	for n := range 30 {
 		for _, dir := range []string{"models", "sessions", "cache"} {
 			p.large(fmt.Sprintf("/%s/%d", dir, n), fmt.Sprintf("value %s %d", dir, n), 4000)

@@ -266,7 +266,8 @@ func TestStory_APausedJobCopiesNothingAndACancelledOneTakesBackWhatItBegan(t *te
 func TestStory_ARebalanceEvensTheDisksOut(t *testing.T) {
 	planned, moved := uint64(0), uint64(0)
 	for seed := range uint64(8) {
-		p := filled(t, 1392+seed, 4)
+		// A checkpoint of the archive can add more unevenness than a small move removes.
+		p := fill(newProbeOf(t, Params{Seed: 1392 + seed, Nodes: 4, Still: true, NoArchive: true}))
 		h := p.story.addHost()
 		require.True(t, p.story.world.RunUntil(func() bool { return h.ready }, time.Minute))
 		p.host = p.story.master()

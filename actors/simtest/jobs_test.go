@@ -27,6 +27,7 @@ func runs(h *host, path string) bool {
 
 // provoke gives the cluster a reason for a job of this kind, and waits for the job.
 func (p *probe) provoke(kind messages.JobKind) *messages.JobRow {
+	p.story.world.Run(15 * time.Second) // leadership has passed to the best candidate
 	victim := p.other()
 	switch kind {
 	case messages.JobKind_REPAIR:
