@@ -14,11 +14,7 @@ import (
 // are sealed, and waits until every copy is where it should be.
 func filled(t *testing.T, seed uint64, nodes int) *probe {
 	t.Helper()
-	return fill(newProbeOf(t, Params{Seed: seed, Nodes: nodes, Still: true}))
-}
-
-func fill(p *probe) *probe {
-	p.t.Helper()
+	p := newProbeOf(t, Params{Seed: seed, Nodes: nodes, Still: true})
 	for n := range 30 {
 		for _, dir := range []string{"models", "sessions", "cache"} {
 			p.large(fmt.Sprintf("/%s/%d", dir, n), fmt.Sprintf("value %s %d", dir, n), 4000)

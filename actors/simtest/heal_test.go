@@ -266,10 +266,10 @@ func TestStory_APausedJobCopiesNothingAndACancelledOneTakesBackWhatItBegan(t *te
 func TestStory_ARebalanceEvensTheDisksOut(t *testing.T) {
 	planned, moved := uint64(0), uint64(0)
 	for seed := range uint64(8) {
-		// A checkpoint of the archive can add more unevenness than a small move removes.
-		p := fill(newProbeOf(t, Params{Seed: 1392 + seed, Nodes: 4, Still: true, NoArchive: true}))
+		p := filled(t, 1392+seed, 4)
 		h := p.story.addHost()
 		require.True(t, p.story.world.RunUntil(func() bool { return h.ready }, time.Minute))
+		p.story.world.Run(15 * time.Second) // the new worker has reported, and the archive has made its checkpoint
 		p.host = p.story.master()
 		before := p.unevenness()
 		plan := ask[*messages.StartJobReply](p, gatewayPath, &messages.StartRebalance{Header: p.header(), DryRun: true})

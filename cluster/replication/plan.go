@@ -26,7 +26,7 @@ func plan(in Input, ahead int) Output {
 	for _, d := range p.uncheckedRemovals {
 		p.check(d)
 	}
-	out := Output{Moves: p.moves, Tiers: p.debt()}
+	out := Output{Tiers: p.debt()}
 	out.Steps = slices.Concat(p.settles, p.removes, p.adds, p.checks)
 	out.Jobs, out.Done = p.views()
 	return out
@@ -48,7 +48,6 @@ type planner struct {
 	settles, removes, adds []Step
 	checks                 []Step
 	uncheckedRemovals      []uncheckedRemoval
-	moves                  []Move
 }
 
 func newPlanner(in Input) *planner {
@@ -103,23 +102,11 @@ func (p *planner) underWay(v *volume) {
 			continue
 		}
 		p.free[m.Node] -= float64(v.row.SealedEnd)
-		j := p.jobs.byID[m.Job]
-		if j == nil {
-			continue
-		}
-		from := ""
-		if sources := v.sources(m.Node); len(sources) > 0 {
-			from = sources[0]
-		}
 		if p.isRebalance(m.Job) {
-			if from = p.surplus(v, append(nodesOf(v.good), m.Node), m.Node); from != "" {
+			if from := p.surplus(v, append(nodesOf(v.good), m.Node), m.Node); from != "" {
 				p.free[from] += float64(v.row.SealedEnd)
 			}
 		}
-		p.moves = append(p.moves, Move{
-			Volume: v.row.Id, Tier: v.tier, Bytes: v.row.SealedEnd, From: from, To: m.Node, Job: KeyOf(j),
-			Copying: p.in.Settling[Copy{v.row.Id, m.Node}], Why: j.Cause,
-		})
 	}
 }
 

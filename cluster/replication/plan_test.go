@@ -399,10 +399,6 @@ func TestPlan_TellsHowMuchIsLeftOfAJob(t *testing.T) {
 	assert.EqualValues(t, 3, view.RemainingItems, "a volume counts once")
 	assert.EqualValues(t, 2*gib, view.RemainingBytes, "nothing is copied of the third")
 	assert.Equal(t, []*messages.JobQuarantine{{Volume: 2, Reason: "c: disk error"}}, view.Quarantined)
-	require.Len(t, out.Moves, 1)
-	assert.Equal(t, replication.Move{
-		Volume: 2, Tier: 2, Bytes: gib, From: "b", To: "c", Job: view.Key, Why: "asked for",
-	}, out.Moves[0])
 	assert.Equal(t, []string{"add 1 d for DRAIN a", "remove 3 a for DRAIN a"}, say(out.Steps),
 		"the job goes on without it")
 	for _, s := range out.Steps {

@@ -114,14 +114,13 @@ type TierDebt struct {
 	Lost                   int    // volumes, see Availability
 }
 
-// Move is a copy that is being made, or would be made.
+// Move is a copy that a dry run would make.
 type Move struct {
 	Volume   uint64
 	Tier     model.Tier
 	Bytes    uint64
 	From, To string
 	Job      JobKey
-	Copying  bool // the worker is making it
 	Why      string
 }
 
@@ -131,5 +130,4 @@ type Output struct {
 	Jobs  []JobView // by kind, subject and tier
 	Done  []uint64  // ids of active jobs of this package that have nothing left
 	Tiers [3]TierDebt
-	Moves []Move // copies that jobs are making
 }

@@ -35,6 +35,9 @@ func (r *Repair) assignSteps(work map[uint64]*messages.JobWork) {
 	}
 	for _, s := range r.output.Steps {
 		key := replication.Copy{Volume: s.Volume, Node: s.Node}
+		if s.Kind == replication.RemoveReplica {
+			r.behind[s.Node] = reportsBehind
+		}
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(0, s)
 		} else if r.copies[key] == nil {

@@ -65,11 +65,7 @@ func (j *job) changeMembers(ctx *runtime.Context, s *messages.JobStep, remove *m
 	j.edit(ctx, row.Id, "change the members of a volume", cmd, func(ctx *runtime.Context) {
 		ctx.Log().Info("the members of a volume have changed", "volume", row.Id, "worker", s.Node,
 			"step", replication.Kind(s.Kind).String(), "job", change.Job, "cause", s.Why)
-		if change.Remove == nil {
-			return
-		}
-		j.report(ctx, &messages.StepReport{Node: s.Node, UsageChanged: true})
-		if !remove.Unreported { // an unreported copy may be the longest; the sweep decides
+		if change.Remove != nil && !remove.Unreported { // an unreported copy may be the longest; the sweep decides
 			j.drop(ctx, s.Node, row.Id, remove.ReplicaGen, false, s.Why)
 		}
 	})
