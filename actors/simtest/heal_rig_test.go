@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -116,11 +117,17 @@ func (p *probe) stateOf(h *host) messages.WorkerState {
 }
 
 // unevenness is what each move of a rebalance lowers: the sum of size × used share², less what
-// it would be if all disks were used alike. What is written meanwhile does not count as uneven.
-func (p *probe) unevenness() float64 {
+// it would be if all disks were used alike. Each volume counts with its length in rows, so that
+// later writes, such as a checkpoint of the archive, do not count as uneven.
+func (p *probe) unevenness(rows []*messages.VolumeRow) float64 {
 	sum, sizes, used := 0.0, 0.0, 0.0
 	for _, h := range p.story.currentHosts() {
-		size, bytes := float64(h.options(h.node.Runtime()).CapacityBytes), float64(h.data.Volumes.Bytes())
+		size, bytes := float64(h.options(h.node.Runtime()).CapacityBytes), 0.0
+		for _, row := range rows {
+			if _, here := h.data.Volumes.State(model.VolumeID(row.Id)); here {
+				bytes += float64(max(row.SealedEnd, row.CommittedEnd))
+			}
+		}
 		sum += bytes * bytes / size
 		sizes, used = sizes+size, used+bytes
 	}

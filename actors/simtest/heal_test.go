@@ -269,9 +269,9 @@ func TestStory_ARebalanceEvensTheDisksOut(t *testing.T) {
 		p := filled(t, 1392+seed, 4)
 		h := p.story.addHost()
 		require.True(t, p.story.world.RunUntil(func() bool { return h.ready }, time.Minute))
-		p.story.world.Run(15 * time.Second) // the new worker has reported, and the archive has made its checkpoint
 		p.host = p.story.master()
-		before := p.unevenness()
+		rows := p.catalogRows()
+		before := p.unevenness(rows)
 		plan := ask[*messages.StartJobReply](p, gatewayPath, &messages.StartRebalance{Header: p.header(), DryRun: true})
 		require.Nil(t, plan.Error)
 		require.NotEmpty(t, plan.Plan, "%v", plan.Blockers)
@@ -282,7 +282,7 @@ func TestStory_ARebalanceEvensTheDisksOut(t *testing.T) {
 			return len(jobs) > 0 && jobs[len(jobs)-1].State == messages.JobState_DONE
 		}, 5*time.Minute), "%v", p.jobs(messages.JobKind_REBALANCE))
 		p.wholeAgain("after the rebalance")
-		assert.Less(t, p.unevenness(), before)
+		assert.Less(t, p.unevenness(rows), before)
 		for _, j := range p.jobs(messages.JobKind_ADAPT) {
 			assert.Less(t, j.Id, r.Job.Row.Id, "both halves of a move are the rebalance's: %v", j)
 		}
