@@ -24,18 +24,18 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		child := func(at string, p runtime.Producer) master.Child {
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
+		jobs := repair.Config{
+			Generation: generation, Term: term, Path: RepairPath, MasterPath: MasterPath, CatalogPath: CatalogPath,
+			CoordinatorPath: CoordinatorPath, WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
+			PlacementPath: PlacementPath,
+		}
 		children := []master.Child{
 			child(PlacementPath, func() runtime.Actor { // first, so that no request to it is lost
 				return placement.New(placement.Config{MembershipPath: MembershipPath, CompareEvery: t.opt.ReportEvery})
 			}),
 			child(CoordinatorPath, t.coordinator(term, election)),
 			child(MembershipPath, t.membership(term)),
-			child(RepairPath, func() runtime.Actor {
-				return repair.New(repair.Config{
-					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					PlacementPath: PlacementPath, WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
-				})
-			}),
+			child(RepairPath, func() runtime.Actor { return repair.New(jobs) }),
 			child(QuotasPath, func() runtime.Actor {
 				return quotas.New(quotas.Config{CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath})
 			}),
@@ -57,7 +57,7 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		if drive := t.opt.DriveLink; drive != nil {
 			children = append(children, child(LinkPath, func() runtime.Actor { return link.New(GatewayPath, drive) }))
 		}
-		return master.New(children)
+		return master.New(children, repair.NewSupervisor(jobs))
 	}
 }
 
