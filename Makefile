@@ -73,7 +73,7 @@ ci: openapi golangci test python dashboard-test s3-clients
 	@echo "planted bugs: share $(PLANTED); make planted tries them all"
 	PLANTED_SHARE=$(PLANTED) go test -count=1 -timeout 40m ./internal/planted
 
-drills: kubernetes drill-partitions drill-disks drill-upgrade
+drills: kubernetes drill-readme drill-partitions drill-disks drill-upgrade
 	go test -count=1 -timeout 40m $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
@@ -149,6 +149,12 @@ drill-partitions:
 	else \
 		echo "partitions: NOT RUN, they need root, unshare, ip and iptables"; \
 	fi
+
+# The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
+.PHONY: drill-readme
+drill-readme:
+	@test="go test -count=1 -tags readme -run TestReadme $(DRILLS)"; \
+	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
 # Disks of real processes that hang, fail and fill up, in a mount namespace of its own;
 # it needs root, loop devices and mkfs.ext4.

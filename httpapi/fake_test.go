@@ -52,6 +52,7 @@ type fakeGateway struct {
 	limit      uint64
 	wanted     uint32 // copies of every tier, by its row
 	noSettings bool
+	named      map[string]string // more workers: their names by id
 	autoAsked  bool              // of the newest change of the settings
 	tierAsked  *messages.SetTier // the newest change of a tier
 	license    *messages.LicenseInfo

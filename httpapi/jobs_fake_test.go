@@ -160,12 +160,17 @@ func (g *fakeGateway) Cluster(context.Context) (*messages.ClusterStatusReply, er
 	if g.noSettings {
 		c.Settings = nil
 	}
-	return &messages.ClusterStatusReply{
+	reply := &messages.ClusterStatusReply{
 		Cluster: c, License: g.license, Unchecked: g.unchecked,
 		Tiers:       []*messages.TierUse{{Tier: 1, Files: 2, LogicalBytes: 142}, {Tier: 2}},
 		WorkerNodes: []string{"n-1", "n-2", "n-3"},
 		Workers:     []*messages.WorkerRow{{}, {}, {State: messages.WorkerState_LEFT}},
-	}, nil
+	}
+	for id, name := range g.named {
+		reply.WorkerNodes = append(reply.WorkerNodes, id)
+		reply.Workers = append(reply.Workers, &messages.WorkerRow{Name: name})
+	}
+	return reply, nil
 }
 
 func (g *fakeGateway) TierOf(rows []*messages.TierRow, path string) (model.Tier, string) {

@@ -113,6 +113,7 @@ func clusterRoutes() []declaration {
 		{"POST", "/cluster/link-calls", request.NeedLink, links.ServeCall, nil},
 		{"GET", "/whoami", request.NeedToken, admin.Whoami, nil},
 		{"GET", "/tiers", request.NeedToken, admin.ListTiers, nil},
+		{"GET", "/tiers/{id}/config", request.NeedToken, admin.ShowTier, nil},
 		{"PUT", "/tiers/{id}/config", request.NeedManage, admin.ChangeTier, json},
 		{"GET", "/license", request.NeedWatch, admin.ShowLicense, nil},
 		{"PUT", "/license", request.NeedManage, admin.InstallLicense, json},

@@ -2123,6 +2123,7 @@ type WorkerRow struct {
 	// URL of the node's HTTP interface, as clients reach it; empty: not known.
 	Http          string `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
 	DcAsked       string `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"` // datacenter label of its newest start, if the licence does not allow that label yet
+	Name          string `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                      // as configured; cluster/names validates it and makes it unique
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2265,6 +2266,13 @@ func (x *WorkerRow) GetHttp() string {
 func (x *WorkerRow) GetDcAsked() string {
 	if x != nil {
 		return x.DcAsked
+	}
+	return ""
+}
+
+func (x *WorkerRow) GetName() string {
+	if x != nil {
+		return x.Name
 	}
 	return ""
 }
@@ -3923,7 +3931,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x121\n" +
 	"\x06result\x18\x04 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x83\x04\n" +
+	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x9d\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -3942,7 +3950,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"changed_at\x18\r \x01(\x04R\tchangedAt\x12\x1a\n" +
 	"\bdraining\x18\x0e \x01(\bR\bdraining\x12\x18\n" +
 	"\x04http\x18\x10 \x01(\tB\x04\xd8\xf3\x18\x01R\x04http\x12\x19\n" +
-	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\"\xca\x01\n" +
+	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\x12\x18\n" +
+	"\x04name\x18\x14 \x01(\tB\x04\xd8\xf3\x18\x01R\x04name\"\xca\x01\n" +
 	"\x10WorkerTransition\x12+\n" +
 	"\x04from\x18\x01 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +

@@ -25,7 +25,7 @@ func TestStory_ADrainSaysWhatTheClusterCannotGiveThenAndTheStatusKeepsSayingIt(t
 	lacks := func(warnings []string, when string) {
 		all := strings.Join(warnings, "\n")
 		assert.Contains(t, all,
-			"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2", when)
+			"tier 1 needs 3 separate hosts for its copies, but 2 workers are on 2 hosts", when)
 		assert.Contains(t, all, "no other node takes over by itself", when)
 		assert.Len(t, warnings, 2, when)
 	}
@@ -80,7 +80,7 @@ func TestStory_AChangedTierNamesItsJobAndWhatTheClusterCannotGive(t *testing.T) 
 	tooMany := set(5)
 	require.Len(t, tooMany.Warnings, 1)
 	assert.Contains(t, tooMany.Warnings[0],
-		"the important tier asks for 5 copies on hosts of their own, and there are workers on 3")
+		"tier 2 needs 5 separate hosts for its copies, but 3 workers are on 3 hosts")
 	assert.Equal(t, tooMany.Warnings, warning.Texts(p.status().Warnings))
 	ends(tooMany.Job)
 	p.wholeAgain("as many as there are")

@@ -1,6 +1,14 @@
 // Package tiercel is the Go client of Tiercel. It stores and reads files over the HTTP API (docs/api.md), and inspects
 // and manages the cluster. The command line is built on it.
 //
+// The module path, tiercel, is not a URL, so "go get" cannot fetch it. Point your module at a clone of the repository:
+//
+//	go mod edit -require=tiercel@v0.0.0 -replace=tiercel=/path/to/tiercel
+//
+// Then import the package, and run "go mod tidy":
+//
+//	import tiercel "tiercel/clients/go"
+//
 //	c, err := tiercel.New(tiercel.Options{Server: "http://127.0.0.1:8880"})
 //	if err != nil {
 //		return err

@@ -97,8 +97,8 @@ func checkLicense(replies []*messages.AskFoundingReply) error {
 			return nil
 		}
 		return model.Errorf(model.CodeLicenseDenied, op, "the licence level of the node at %s is %s, and its "+
-			"licence does not allow %s; start all nodes with a --license that does",
-			replies[0].GetAddress(), grant.Level(), what)
+			"licence does not allow %s; start all nodes with a --license that does (`%s` prints one for development)",
+			replies[0].GetAddress(), grant.Level(), what, license.IssueCommand)
 	}
 	if err := refuse(grant.DenyWorker(len(replies)-1), "as many data workers as --join names "+
 		"(standard has 2, professional 5, enterprise any number)"); err != nil {

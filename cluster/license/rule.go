@@ -193,10 +193,9 @@ func Sentence(facts map[string]string) string {
 		if facts["level"] == facts["current_level"] {
 			has = "that licence sets its own limit"
 		}
-		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. Install a licence on a node of the cluster "+
-			"with `tiercel license install`, then start this node again; "+
-			"or remove a worker that is gone with `tiercel workers remove`",
-			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has)
+		return fmt.Sprintf("%s: %s allows %s, and the cluster has %s; %s. %s. "+
+			"Then start this node again; or remove a worker that is gone with `tiercel workers remove`",
+			title, current, counted(facts[factLimit], "data worker"), facts[factPresent], has, toDo)
 	case facts[factDC] != "":
 		return fmt.Sprintf("the node is in datacenter %s and the cluster in %s, and %s is not part of %s; "+
 			"the level %s has it. If this node's --dc is wrong, restart it with the right one; "+
@@ -210,7 +209,11 @@ func Sentence(facts map[string]string) string {
 	return fmt.Sprintf("%s is not part of %s; the level %s has it. %s", title, current, has, toDo)
 }
 
-const toDo = "A licence is installed with `tiercel license install`"
+// IssueCommand prints a development licence, which every build without a licence key accepts.
+const IssueCommand = "tiercel license issue --level enterprise"
+
+const toDo = "Install a licence with `tiercel license install`; for development, run `" + IssueCommand +
+	" | tiercel license install -`"
 
 func counted(n, noun string) string {
 	if n == "1" {

@@ -55,20 +55,21 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 	return len(on), stay
 }
 
-func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) (out []*messages.Warning) {
+func copies(cluster *messages.ClusterRow, t model.Tier, hosts, stay int) []*messages.Warning {
+	remedy := fmt.Sprintf("add workers, or lower the copies of tier %d", t)
+	if hosts < stay {
+		remedy = "add a worker on another host or, for a local test, restart each node with its own --host"
+	}
+	have := counted(stay, "worker is", "workers are") + " on " + counted(hosts, "host", "hosts")
 	if least := tier.MinCopies(cluster.Tiers, t, stay); hosts < least {
-		out = append(out, warning.WritesBlocked.Newf(
-			"writes of the %s tier wait: each needs %s on hosts of their own before it is acknowledged, "+
-				"and there are workers on %d; "+
-				"add workers, or lower min_copies of tier %d", t.Name(), counted(least, "copy", "copies"), hosts, t))
+		return warning.WritesBlocked.Each(fmt.Sprintf("writes to tier %d are blocked: they need %d separate hosts "+
+			"(min_copies), but %s; %s", t, least, have, remedy))
 	}
 	if wanted := tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)); hosts < wanted {
-		out = append(out, warning.TooFewHosts.Newf(
-			"the %s tier asks for %s on hosts of their own, and there are workers on %d: "+
-				"files have no more than that; "+
-				"add workers, or lower copies of tier %d", t.Name(), counted(wanted, "copy", "copies"), hosts, t))
+		return warning.TooFewHosts.Each(fmt.Sprintf("tier %d needs %d separate hosts for its copies, but %s; %s",
+			t, wanted, have, remedy))
 	}
-	return out
+	return nil
 }
 
 func counted(n int, one, many string) string {

@@ -47,8 +47,8 @@ func cluster(level license.Level, change func(*messages.ClusterRow)) *messages.C
 }
 
 func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
-	const failover, tier1, tier2, waits1 = "no other node takes over", "the critical tier asks for",
-		"the important tier asks for", "writes of the critical tier wait"
+	const failover, tier1, tier2, waits1 = "no other node takes over", "tier 1 needs", "tier 2 needs",
+		"writes to tier 1 are blocked"
 	set := func(tier, copies, least uint32) func(*messages.ClusterRow) {
 		return func(c *messages.ClusterRow) { c.Tiers[tier-1].Copies, c.Tiers[tier-1].MinCopies = copies, least }
 	}
@@ -73,7 +73,7 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 			"a@1 b@2", []string{tier1}},
 		{"more copies than hosts", license.Enterprise, set(2, 5, 0), "a@1 b@2 c@3", []string{tier2}},
 		{"more copies before the answer than hosts", license.Enterprise, set(1, 4, 4), "a@1 b@2 c@3",
-			[]string{waits1, tier1}},
+			[]string{waits1}},
 		{"fewer copies", license.Enterprise, set(1, 2, 0), "a@1 b@2", []string{failover}},
 	} {
 		nodes, rows := workers(c.workers)
@@ -91,8 +91,8 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 func TestOf_SaysHowManyThereAreAndWhatToDo(t *testing.T) {
 	nodes, rows := workers("a@1 b@2 c@2")
 	assert.Equal(t, []string{
-		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: " +
-			"files have no more than that; add workers, or lower copies of tier 1",
+		"tier 1 needs 3 separate hosts for its copies, but 3 workers are on 2 hosts; " +
+			"add a worker on another host or, for a local test, restart each node with its own --host",
 	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows)))
 }
 

@@ -59,9 +59,12 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Evalu
 		members, judged = p.pick(t, "", true)
 	}
 	if least := p.minCopies(t); len(members) < least {
-		return nil, judged,
-			fmt.Sprintf("%d of %d workers can take new content, the %s tier needs %d on hosts of their own%s",
-				len(members), p.present, t.Name(), least, placement.Refusals(judged))
+		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
+			t.Name(), least, len(members), p.present, placement.Refusals(judged))
+		if slices.ContainsFunc(judged, func(j placement.Evaluation) bool { return j.Refusal == placement.SameHost }) {
+			why += "; for a local test, restart each node with its own --host"
+		}
+		return nil, judged, why
 	}
 	return members, judged, ""
 }

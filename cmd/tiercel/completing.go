@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -51,8 +52,8 @@ func (a *app) completer(what offer) cobra.CompletionFunc {
 	}
 }
 
-// workerIDs offers the workers that have not left.
-func workerIDs(
+// workerNames offers the workers that have not left.
+func workerNames(
 	ctx context.Context, conn *tiercel.Client, _ *command, _ string,
 ) (out []string, _ cobra.ShellCompDirective) {
 	list, err := conn.Workers(ctx)
@@ -61,7 +62,8 @@ func workerIDs(
 	}
 	for _, w := range list.Workers {
 		if w.State != messages.StateName(messages.WorkerState_LEFT) {
-			out = append(out, cobra.CompletionWithDesc(w.WorkerID, w.Role+", "+w.State+", "+w.Address))
+			out = append(out, cobra.CompletionWithDesc(cmp.Or(w.Name, w.WorkerID),
+				w.Role+", "+w.State+", "+w.Address))
 		}
 	}
 	return out, 0
@@ -92,7 +94,8 @@ func jobIDs(
 	states := map[string][]string{"pause": {"running"}, "resume": {"paused"}, "cancel": {"running", "paused"}}[c.Name()]
 	for _, j := range list.Jobs {
 		if states == nil || slices.Contains(states, j.State) {
-			out = append(out, cobra.CompletionWithDesc(j.JobID, strings.TrimSpace(j.Kind+" "+j.Subject)+", "+j.State))
+			out = append(out, cobra.CompletionWithDesc(j.JobID,
+				strings.TrimSpace(j.Kind+" "+cmp.Or(j.SubjectName, j.Subject))+", "+j.State))
 		}
 	}
 	return out, 0

@@ -63,7 +63,7 @@ func (a *app) completeValues(root *command) {
 		if c.Flags().Lookup("server") != nil { // only client verbs can ask a server
 			_ = c.RegisterFlagCompletionFunc("tenant", a.completer(tenantNames))
 			if c.Flags().Lookup("from") != nil {
-				_ = c.RegisterFlagCompletionFunc("from", a.completer(workerIDs))
+				_ = c.RegisterFlagCompletionFunc("from", a.completer(workerNames))
 			}
 		}
 		if complete := a.completeArguments(c); c.ValidArgsFunction == nil && complete != nil {
@@ -77,7 +77,7 @@ func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 	names := strings.TrimPrefix(c.Use, c.Name())
 	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
 	case "WORKER":
-		return first1(a.completer(workerIDs))
+		return first1(a.completer(workerNames))
 	case "TENANT":
 		return first1(a.completer(tenantNames))
 	case "LINK":

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"time"
 
@@ -18,6 +19,10 @@ hosts of their own and short heartbeats, prints their ready lines and how to use
 them, and stops them all when it is stopped. The same command with the same
 --data-dir starts the same cluster again. It runs under a development licence of
 --license-level, newly made at each start.
+
+The nodes are named node-1, node-2 and so on. node-1 listens on the default ports if they
+are free, so other commands find the cluster without --server. 'tiercel dev stop', 'kill'
+and 'start' act on one node, from another terminal.
 
 With --tls the nodes require TLS and tokens. The files are created in --data-dir and reused:
 certs/ has the authority and the certificates, admin.token your admin token, and tokens.yaml
@@ -64,5 +69,27 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	flags.StringVar(&level, "license-level", "enterprise",
 		"`LEVEL` of the development licence: free, standard, professional or enterprise")
 	flags.StringVar(&file, "license", "", "`FILE` with a licence to run under instead")
+	cmd.AddCommand(a.devNodeCommand("stop", "Shut down one node of a running 'tiercel dev'"),
+		a.devNodeCommand("kill", "Crash one node of a running 'tiercel dev'"),
+		a.devNodeCommand("start", "Start a node of a running 'tiercel dev' again"))
+	return cmd
+}
+
+func (a *app) devNodeCommand(verb, short string) *command {
+	cmd := &command{
+		Use:     verb + " NODE",
+		Short:   short,
+		Long:    short + ". The node keeps its data.\nWith --sites 2, --data-dir is DIR/site-1 or DIR/site-2.",
+		Example: "  tiercel dev " + verb + " node-2",
+		Args:    wantArgs(1, 1, "one NODE"),
+	}
+	dir := cmd.Flags().String("data-dir", "./tiercel-dev", "`DIR` of the running cluster")
+	cmd.RunE = func(c *command, args []string) error {
+		result, err := dev.Control(c.Context(), *dir, verb, args[0])
+		if err == nil {
+			_, err = fmt.Fprintln(a.stdout, result)
+		}
+		return err
+	}
 	return cmd
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -21,10 +22,9 @@ func (a *app) explainCommand() *command {
 	var size, tier, from string
 	cmd := a.tenantVerb(&command{
 		Use:   "explain PATH",
-		Short: "Say where a file would go and why, and where it is and why",
-		Long: `Shows the tier of PATH and the reason, how each worker scores for it or which filter
-keeps it out, and where the next write goes. If there is a file at PATH, it says where its
-content lies and why it came there.
+		Short: "Show where a file is, and where a new write would go",
+		Long: `Shows which workers have the file at PATH, and why. Then it shows where a new write
+would go: its tier, and each worker's score or the filter that excludes it.
 
 A score is the sum of the four terms times their weights. Writes go to open volumes. A
 volume is replaced when a new one would have more copies, another datacenter or rack, disks
@@ -71,32 +71,30 @@ of the tier takes writes.`,
 }
 
 func (e *explanation) print(out io.Writer) error {
-	fmt.Fprintf(out, "tier    %d: %s\n", e.Tier, e.TierReason)
+	if now := e.Current; now == nil {
+		fmt.Fprintln(out, "there is no file at "+e.Path)
+	} else {
+		var members []api.VolumeMember
+		for _, v := range now.Volumes {
+			members = append(members, v.Members...)
+		}
+		fmt.Fprintf(out, "%s is on %s\nversion %d, %s, tier %d: %s\n", e.Path,
+			cmp.Or(replicasOf(members), "no worker: it has no content"), now.Version,
+			config.FormatBytes(now.SizeBytes), now.Tier, now.TierReason)
+		printPlaced(out, now.Volumes)
+	}
+	fmt.Fprintf(out, "\na new write would get\ntier    %d: %s\n", e.Tier, e.TierReason)
 	fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
-	if err := e.printWorkers(out); err != nil {
-		return err
-	}
+	err := e.printWorkers(out)
 	e.printOpen(out)
-	if e.Current == nil {
-		_, err := fmt.Fprintln(out, "\nthere is no file at "+e.Path)
-		return err
-	}
-	fmt.Fprintf(out, "\nthe file at %s, version %d, %s, is in tier %d: %s\n", e.Path, e.Current.Version,
-		config.FormatBytes(e.Current.SizeBytes), e.Current.Tier, e.Current.TierReason)
-	if len(e.Current.Volumes) == 0 {
-		_, err := fmt.Fprintln(out, "it has no content that a volume would hold")
-		return err
-	}
-	fmt.Fprintln(out, "it lies on "+strings.Join(e.Current.Members, ", "))
-	printPlaced(out, e.Current.Volumes)
-	return nil
+	return err
 }
 
 // printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
 func (e *explanation) printWorkers(out io.Writer) error {
 	if len(e.Workers) == 0 {
-		if len(e.Choice) > 0 {
-			fmt.Fprintf(out, "a write goes to %s\n", strings.Join(e.Choice, ", "))
+		if choice := cmp.Or(strings.Join(e.ChoiceNames, ", "), strings.Join(e.Choice, ", ")); choice != "" {
+			fmt.Fprintln(out, "a write goes to "+choice)
 		}
 		_, err := fmt.Fprintln(out,
 			"the scores of the workers and the open volumes are not shown: they would reveal\n"+
@@ -127,8 +125,8 @@ func (e *explanation) printWorkers(out io.Writer) error {
 		if verdict == "" && k.Detail != "" {
 			verdict = "no: " + k.Detail
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", k.WorkerID, k.Terms.FreeCapacity, k.Terms.DiskType,
-			k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", cmp.Or(k.WorkerName, k.WorkerID),
+			k.Terms.FreeCapacity, k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
 	}
 	return t.Flush()
 }
@@ -138,7 +136,7 @@ func (e *explanation) printOpen(out io.Writer) {
 	var places []string
 	on := map[string][]string{}
 	for _, v := range e.OpenVolumes {
-		place := replicasOf(&v)
+		place := replicasOf(v.Members)
 		if on[place] == nil {
 			places = append(places, place)
 		}
@@ -169,25 +167,27 @@ func (e *explanation) takesWrites(worker string) bool {
 	return false
 }
 
-// replicasOf names the members of a volume, the primary first.
-func replicasOf(v *api.PlacedVolume) string {
-	var members []string
-	for _, m := range v.Members {
-		members = append(members, m.WorkerID)
+// replicasOf lists the names of the workers, each once.
+func replicasOf(members []api.VolumeMember) string {
+	var names []string
+	for _, m := range members {
+		if name := cmp.Or(m.WorkerName, m.WorkerID); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
-	return strings.Join(members, ", ")
+	return strings.Join(names, ", ")
 }
 
 // printPlaced shows volumes and why they are where they are.
 func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
 	for _, v := range volumes {
-		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(&v))
+		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(v.Members))
 		if v.Decision != "" {
 			fmt.Fprintln(out, "    because: "+v.Decision)
 		}
 		for _, m := range v.Members {
 			if m.Cause != "" {
-				fmt.Fprintf(out, "    %s came later: %s\n", m.WorkerID, m.Cause)
+				fmt.Fprintf(out, "    %s came later: %s\n", cmp.Or(m.WorkerName, m.WorkerID), m.Cause)
 			}
 		}
 	}

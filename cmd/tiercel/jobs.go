@@ -24,8 +24,8 @@ func (a *app) jobsCommand() *command {
 recently finished jobs. With an ID it shows that job, its blockers, its skipped items and
 the moves under way.
 
-With --watch it follows the job ID, or all jobs that have not ended, to their end; the
-exit status is 1 when one was cancelled or had to leave something out.`,
+With --watch it follows the job ID, or all active jobs, until they finish. If no job is
+active, it waits for the next one. The exit status is 1 if a job was cancelled or skipped items.`,
 		Example: `  tiercel jobs
   tiercel jobs --kind repair --state running
   tiercel jobs 4711 --watch

@@ -29,6 +29,9 @@ func (j *job) isRunning() bool { return !j.ended() && j.State != "paused" }
 
 func (j *job) ended() bool { return j.State == "done" || j.State == "cancelled" }
 
+// worker returns the name of the job's worker, or "".
+func (j *job) worker() string { return cmp.Or(j.SubjectName, j.Subject) }
+
 // about is the job in a few words: "drain 9 of n-1".
 func (j *job) about() string {
 	out := j.Kind + " " + j.JobID
@@ -36,7 +39,7 @@ func (j *job) about() string {
 		out += fmt.Sprintf(" of tier %d", j.Tier)
 	}
 	if j.Subject != "" {
-		out += " of " + j.Subject
+		out += " of " + j.worker()
 	}
 	return out
 }
@@ -78,7 +81,7 @@ func seconds(s float64) string {
 func printJobs(out io.Writer, jobs []job) error {
 	t := newTable(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE")
 	for _, j := range jobs {
-		of, speed, left := j.Subject, "", ""
+		of, speed, left := j.worker(), "", ""
 		if j.Tier != 0 {
 			of = fmt.Sprintf("tier %d", j.Tier)
 		}
@@ -124,15 +127,14 @@ func (j *job) next() string {
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %s' takes it out of the cluster, "+
-		"'tiercel drain %s --cancel' gives it new content again",
-		j.Subject, j.Subject, j.Subject)
+	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %[1]s' takes it out of the cluster, "+
+		"'tiercel drain %[1]s --cancel' gives it new content again", j.worker())
 }
 
 func printMoves(out io.Writer, moves []api.Move) error {
 	t := newTable(out, "VOLUME\tFROM\tTO\tSIZE\tWHY")
 	for _, m := range moves {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, orDash(m.From), orDash(m.To),
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, cmp.Or(m.FromName, m.From, "-"), cmp.Or(m.ToName, m.To, "-"),
 			config.FormatBytes(m.Bytes), m.Why)
 	}
 	return t.Flush()

@@ -122,8 +122,11 @@ func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {
 	assert.NotContains(t, o.stdout, "repair", "it had ended before")
 	assert.Contains(t, o.stdout, "drain 9 of n-1: done")
 
-	c.server.Say("GET /cluster/jobs", list(old))
-	assert.Equal(t, outcome{}, c.run("jobs", "--watch"))
+	c.server.Say("GET /cluster/jobs", list(old), list(old), list(aJob("done", "4096"), old))
+	o = c.run("jobs", "--watch", "--every", "10ms")
+	assert.Equal(t, exitDone, o.status)
+	assert.Contains(t, o.stderr, "no job is running; waiting for the next one")
+	assert.Contains(t, o.stdout, "drain 9 of n-1: done", "it started and finished between two polls")
 }
 
 func TestJobBar_ShowsTheSumOfTheJobs(t *testing.T) {

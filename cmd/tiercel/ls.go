@@ -53,6 +53,9 @@ for a file, {"prefix":…} for a directory.`,
 	return cmd
 }
 
+// longFormat is a line of ls -l. The widths are fixed, because entries are printed as they arrive.
+const longFormat = "%-4v %14v  %-19v %10v  %s"
+
 type lister struct {
 	conn       *tiercel.Client
 	out        *bufio.Writer
@@ -104,6 +107,9 @@ func (l *lister) print(entries iter.Seq2[tiercel.Entry, error]) error {
 		if err != nil {
 			return err
 		}
+		if n == 0 && l.long && !l.json {
+			fmt.Fprintf(l.out, longFormat+"\n", "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
+		}
 		if err := l.line(e); err != nil {
 			return fmt.Errorf("cannot write the listing: %w", err)
 		}
@@ -129,7 +135,7 @@ func (l *lister) line(e tiercel.Entry) error {
 				e.File.Tier, e.File.SizeBytes, e.File.ModifiedAt.Time().UTC().Format(time.DateTime), e.File.Version,
 			}
 		}
-		name = fmt.Sprintf("%1v %14v %19v %10v  %s", append(facts, name)...)
+		name = fmt.Sprintf(longFormat, append(facts, name)...)
 	}
 	_, err := fmt.Fprintln(l.out, name)
 	return err

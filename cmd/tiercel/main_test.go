@@ -228,7 +228,8 @@ func TestLs_ListsWhatIsMeant(t *testing.T) {
 	assert.Equal(t, exitFailed, o.status)
 	assert.Contains(t, o.stderr, "not_found")
 
-	assert.Regexp(t, `(?m)^1 +2 2023-11-14 22:13:20 +1  /a$`, c.must("ls", "-l", "/a"))
+	assert.Regexp(t, `^TIER +BYTES  MODIFIED \(UTC\) +VERSION  PATH\n1 +2  2023-11-14 22:13:20 +1  /a\n`,
+		c.must("ls", "-l", "/a"))
 	lines := strings.Split(strings.TrimSpace(c.must("ls", "/a", "-o", "json")), "\n")
 	require.Len(t, lines, 3)
 	assert.Contains(t, lines[0], `{"path":"/a","size_bytes":2,"tier":1,"version":1,`)

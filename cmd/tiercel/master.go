@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -17,22 +18,23 @@ func (a *app) masterCommand() *command {
 		Short: "Show the master and the candidates to succeed it",
 		Long: `Shows the node that leads the cluster, since when, and the candidates to succeed it, ranked
 by health, licence, disk and room.`,
-		Example: "  tiercel master\n  tiercel master promote n-0123456789abcdef",
+		Example: "  tiercel master\n  tiercel master promote store-2",
 		Args:    wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {
 		m, err := r.conn.Master(r.keepRaw(c))
 		if err != nil || r.output == "json" {
 			return a.orJSON(r, err)
 		}
-		fmt.Fprintf(a.stdout,
-			"master     %s at %s, epoch %s since %s\n", m.WorkerID, m.Address, m.Epoch, orUnknown(text(m.Since)))
+		fmt.Fprintf(a.stdout, "master     %s at %s, epoch %s since %s\n",
+			cmp.Or(m.WorkerName, m.WorkerID), m.Address, m.Epoch, orUnknown(text(m.Since)))
 		if m.Promoted {
 			fmt.Fprintln(a.stdout, "promoted   by an operator: it stays master, though others are better, "+
 				"until it fails or another is promoted")
 		}
 		t := newTable(a.stdout, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
 		for _, k := range m.Candidates {
-			fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, k.WorkerID, k.Score, strings.TrimSpace(k.Refusal))
+			fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, cmp.Or(k.WorkerName, k.WorkerID), k.Score,
+				strings.TrimSpace(k.Refusal))
 		}
 		return t.Flush()
 	})
@@ -50,27 +52,28 @@ wait for the new master and go on. 'tiercel master' lists the candidates.
 The worker stays master even if others rank higher, until it is unhealthy, its disk is slow
 or less than 5 % free, or another worker is promoted. To let the best worker lead again,
 promote the candidate of rank 0.`,
-		Example: "  tiercel master promote n-0123456789abcdef",
+		Example: "  tiercel master promote store-2",
 		Args:    wantArgs(1, 1, "one WORKER"),
 	}, func(c *command, r *remote, args []string) error {
 		p, err := r.conn.Promote(r.keepRaw(c), args[0])
 		if err != nil {
 			return err
 		}
-		said := args[0] + " is already the master"
+		name := cmp.Or(p.WorkerName, p.WorkerID)
+		said := name + " is already the master"
 		if !p.Already {
-			m, err := awaitMaster(c.Context(), r.conn, args[0])
+			m, err := awaitMaster(c.Context(), r.conn, p.WorkerID, name)
 			if err != nil {
 				return err
 			}
-			said = fmt.Sprintf("%s leads, epoch %s since %s", m.WorkerID, m.Epoch, orUnknown(text(m.Since)))
+			said = fmt.Sprintf("%s leads, epoch %s since %s", name, m.Epoch, orUnknown(text(m.Since)))
 		}
 		return a.printResult(r.output, r.raw, "%s\n", said)
 	})
 }
 
 // awaitMaster waits until the worker id is master. During the handover no master answers.
-func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Master, err error) {
+func awaitMaster(ctx context.Context, conn *tiercel.Client, id, name string) (m api.Master, err error) {
 	const timeout, pause = 15 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -80,7 +83,7 @@ func awaitMaster(ctx context.Context, conn *tiercel.Client, id string) (m api.Ma
 		}
 		select {
 		case <-ctx.Done():
-			return m, model.Errorf(model.CodeUnavailable, "promote "+id,
+			return m, model.Errorf(model.CodeUnavailable, "promote "+name,
 				"the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads",
 				timeout)
 		case <-time.After(pause):

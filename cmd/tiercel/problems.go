@@ -2,15 +2,10 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
 	"strings"
-	"time"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 )
@@ -63,37 +58,5 @@ func (s *clusterStatus) printProblems(out io.Writer) {
 	fmt.Fprintln(out)
 }
 
-// machineID matches an automatic host label, which means nothing to a person.
-var machineID = regexp.MustCompile(`^[0-9a-f]{32}$`)
-
-// place is where a person finds a worker: "n-1 on host-2 (10.0.0.2:8892)".
-func (w *worker) place() string {
-	switch {
-	case w.Address == "":
-		return w.WorkerID
-	case w.Host == "" || machineID.MatchString(w.Host):
-		return w.WorkerID + " at " + w.Address
-	}
-	return fmt.Sprintf("%s on %s (%s)", w.WorkerID, w.Host, w.Address)
-}
-
-// nameHosts adds host and address to the worker ids in warnings, if the server answers in time.
-func (s *clusterStatus) nameHosts(ctx context.Context, conn *tiercel.Client) {
-	if !slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return strings.Contains(w.Text, "n-") }) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	list, err := conn.Workers(ctx)
-	if err != nil {
-		return
-	}
-	var pairs []string
-	for _, w := range workersOf(list.Workers) {
-		pairs = append(pairs, w.WorkerID, w.place())
-	}
-	names := strings.NewReplacer(pairs...)
-	for i := range s.Warnings {
-		s.Warnings[i].Text = names.Replace(s.Warnings[i].Text)
-	}
-}
+// place is where a person finds a worker: "store-2 (10.0.0.2:8892)".
+func (w *worker) place() string { return fmt.Sprintf("%s (%s)", cmp.Or(w.Name, w.WorkerID), w.Address) }

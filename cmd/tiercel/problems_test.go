@@ -18,17 +18,14 @@ func firstLines(text string, n int) string {
 }
 
 func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
-	const workers = `{"workers":[{"worker_id":"n-1","address":"10.0.0.1:1","host":"east-1"},{"worker_id":"n-2",` +
-		`"address":"10.0.0.2:1","host":"0123456789abcdef0123456789abcdef"}]}`
 	for _, c := range []struct{ status, want string }{
 		{`{"state":"healthy","cluster_id":"c-1"}`, "state      healthy\ncluster    c-1"},
 		{`{"state":"degraded","warnings":["no heartbeat from n-1, n-2; start them","more is wrong"]}`,
-			"warning: no heartbeat from n-1 on east-1 (10.0.0.1:1), n-2 at 10.0.0.2:1\n  to do: start them\nwarning: " +
+			"warning: no heartbeat from n-1, n-2\n  to do: start them\nwarning: " +
 				"more is wrong"},
 		{`{"state":"no_master","warnings":["there is no master: this node hears 1 of the 3 voters; start the others: ` +
 			`n-1"]}`,
-			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: " +
-				"n-1 on east-1 (10.0.0.1:1)"},
+			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1"},
 		{`{"state":"no_master","warnings":["a node is starting"]}`,
 			"warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
 		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait some seconds, and ask again"},
@@ -38,7 +35,6 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 	} {
 		cl := newCLI(t)
 		cl.server.Say("GET /cluster/status", said(c.status))
-		cl.server.Say("GET /cluster/workers", said(workers))
 		assert.Equal(t, c.want, firstLines(cl.run("status").stdout, strings.Count(c.want, "\n")+1))
 	}
 }
@@ -60,12 +56,12 @@ func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
 func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("GET /cluster/workers", said(`{"workers":[{"worker_id":"n-1","state":"healthy","total_bytes":1},
-	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"host":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
+	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"name":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
-	assert.Equal(t, "1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
+	assert.Equal(t, "1 of 2 workers is down: east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
 		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
 		firstLines(out, 2))
-	assert.Regexp(t, `n-2 +down for [0-9]+h`, out)
+	assert.Regexp(t, `east-2 +down for [0-9]+h`, out)
 	assert.NotContains(t, out, "decommissioned")
 }
 
@@ -79,12 +75,12 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 	dead.Close()
 	c := newCLI(t)
 	c.server.Say("GET /cluster/workers", said(`{"unchecked":true,"workers":[{"worker_id":"n-1","state":"healthy","http_address":"`+alive.URL+`"},
-	 {"worker_id":"n-2","state":"healthy","host":"east-2","address":"10.0.0.2:1","http_address":"`+dead.URL+`"}]}`))
+	 {"worker_id":"n-2","state":"healthy","name":"east-2","address":"10.0.0.2:1","http_address":"`+dead.URL+`"}]}`))
 	out := c.must("workers", "--token", "secret")
-	assert.Equal(t, "there is no master; 1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1)\n  to do: "+
+	assert.Equal(t, "there is no master; 1 of 2 workers is down: east-2 (10.0.0.2:1)\n  to do: "+
 		"start the workers that are down; 'tiercel status' says how many are needed", firstLines(out, 2))
 	assert.Regexp(t, `n-1 +answers`, out)
-	assert.Regexp(t, `n-2 +does not answer`, out)
+	assert.Regexp(t, `east-2 +does not answer`, out)
 }
 
 func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {

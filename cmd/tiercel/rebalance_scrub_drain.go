@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 
 	tiercel "tiercel/clients/go"
@@ -85,9 +86,9 @@ func (a *app) drainCommand() *command {
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
 elsewhere. When it is empty 'tiercel workers remove' takes it out for good. --cancel lets it
 take new content again; moved copies do not move back.`,
-		Example: `  tiercel drain n-0123456789abcdef --dry-run
-  tiercel drain n-0123456789abcdef --watch
-  tiercel drain n-0123456789abcdef --cancel`,
+		Example: `  tiercel drain store-2 --dry-run
+  tiercel drain store-2 --watch
+  tiercel drain store-2 --cancel`,
 		Args: wantArgs(1, 1, "one WORKER"),
 	}, func(c *command, r *remote, args []string) error {
 		if err := w.check(); err != nil {
@@ -104,7 +105,8 @@ take new content again; moved copies do not move back.`,
 		if err != nil || r.output == "json" && r.raw != nil {
 			return a.orJSON(r, err)
 		}
-		return a.printResult(r.output, map[string]any{"worker_id": args[0], "draining": false},
+		drained, _ := r.conn.Worker(c.Context(), args[0]) // only for its id
+		return a.printResult(r.output, map[string]any{"worker_id": cmp.Or(drained.WorkerID, args[0]), "draining": false},
 			"%s takes new content again\n", args[0])
 	})
 	w.addTo(cmd.Flags())

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 
 	"tiercel/cmd/tiercel/internal/config"
@@ -47,7 +48,8 @@ func (a *app) printReplication(s *api.Replication) error {
 		for _, f := range i.Followers {
 			if f.LagBytes > 0 {
 				fmt.Fprintf(a.stdout,
-					"tier %d: %s is %s behind, by %d ms\n", i.Tier, f.WorkerID, config.FormatBytes(f.LagBytes), f.LagMs)
+					"tier %d: %s is %s behind, by %d ms\n",
+					i.Tier, cmp.Or(f.WorkerName, f.WorkerID), config.FormatBytes(f.LagBytes), f.LagMs)
 			}
 		}
 	}

@@ -35,7 +35,6 @@ none, or if no node answers.`,
 			err = a.orJSON(r, err)
 		} else {
 			s := clusterStatus(answer)
-			s.nameHosts(c.Context(), r.conn)
 			s.printProblems(a.stdout)
 			_, err = fmt.Fprint(a.stdout, s.table())
 		}
@@ -57,7 +56,8 @@ func (s clusterStatus) table() string {
 		if m.Since != nil {
 			since = " since " + string(*m.Since)
 		}
-		row("master", "%s at %s, epoch %s%s", m.WorkerID, orUnknown(m.Address), orUnknown(s.Epoch), since)
+		row("master", "%s at %s, epoch %s%s", cmp.Or(m.WorkerName, m.WorkerID), orUnknown(m.Address),
+			orUnknown(s.Epoch), since)
 	} else {
 		row("master", "none")
 	}
@@ -153,7 +153,7 @@ func pinHolder(pin api.Pin) string {
 		return fmt.Sprintf("backup %d until %s; to free it: tiercel backup release %[1]d", pin.BackupID,
 			orUnknown(text(pin.Until)))
 	}
-	holder := fmt.Sprintf("a %s on %s", pin.Kind, pin.WorkerID)
+	holder := fmt.Sprintf("a %s on %s", pin.Kind, cmp.Or(pin.WorkerName, pin.WorkerID))
 	if pin.Path != "" {
 		holder += fmt.Sprintf(": %s of the tenant %s", pin.Path, pin.Tenant)
 	}

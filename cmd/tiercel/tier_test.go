@@ -159,7 +159,13 @@ func TestExplain_ShowsScoresRefusalsAndWhereTheFileIs(t *testing.T) {
 	 "open_volumes":[{"volume_id":5,"state":"open","members":[{"worker_id":"n-1"}],"decision":"n-1 0.60"},{"volume_id":6,"members":[{"worker_id":"n-2"},{"worker_id":"n-1"}]},{"volume_id":7,"members":[{"worker_id":"n-1"}]}],
 	 "current":{"version":4,"size_bytes":2048,"tier":2,"tier_reason":"asked for when it was stored","members":["n-3"],"volumes":[{"volume_id":2,"state":"sealed","members":[{"worker_id":"n-3"}],"decision":"n-3 0.50"}]}}`),
 		said(`{"path":"/x","tier":1,"current":null}`))
-	assert.Equal(t, `tier 1: the path begins with /models/
+	assert.Equal(t, `/models/a is on n-3
+version 4, 2.0 KiB, tier 2: asked for when it was stored
+volume 2, sealed, on n-3
+because: n-3 0.50
+
+a new write would get
+tier 1: the path begins with /models/
 copies 3 wanted, 2 at least
 
 WORKER FREE ×0.40 DISK ×0.30 LOAD ×0.20 LATENCY ×0.10 OPEN SCORE CHOSEN
@@ -168,12 +174,7 @@ n-2 0.00 0.00 0.00 0.00 0 0.00 no: draining, it is being drained
 
 a write goes now to one of
 volume 5, 7 on n-1
-volume 6 on n-2, n-1
-
-the file at /models/a, version 4, 2.0 KiB, is in tier 2: asked for when it was stored
-it lies on n-3
-volume 2, sealed, on n-3
-because: n-3 0.50`, lines(c.must("explain", "/models/a", "--size", "2GiB", "--tier", "2", "--from", "n-3")))
+volume 6 on n-2, n-1`, lines(c.must("explain", "/models/a", "--size", "2GiB", "--tier", "2", "--from", "n-3")))
 	assert.Equal(t,
 		"GET /cluster/placement/explain?from=n-3&path=%2Fmodels%2Fa&size=2147483648&tier=2", c.server.Asked[0].Line)
 	assert.Contains(t, c.must("explain", "/x"), "there is no file at /x")

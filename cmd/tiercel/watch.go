@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -29,7 +30,8 @@ func (w *watch) check() error {
 	return nil
 }
 
-// watchJobs follows a job until it ends, or all active jobs if id is empty. The error says what was not done.
+// watchJobs follows a job until it ends, or all active jobs if id is empty. If there are none, it waits for the next
+// one. The error says what was not done.
 func (a *app) watchJobs(c *command, r *remote, w *watch, id string) error {
 	err := a.followJobs(c, r, w, id)
 	if err != nil && c.Context().Err() != nil {
@@ -41,28 +43,34 @@ func (a *app) watchJobs(c *command, r *remote, w *watch, id string) error {
 func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
 	shown := a.newWatchView(r)
 	defer shown.finish()
-	watched := map[string]bool{}
-	for {
+	var old []job // ended before the watch began
+	for first := true; ; first = false {
 		jobs, err := readJobs(c, r.conn, id)
 		if err != nil {
 			return err
 		}
 		var open, ended []job
-		for i := range jobs {
-			j := jobs[i]
-			if !j.ended() {
-				watched[j.JobID] = true
+		for _, j := range jobs {
+			switch {
+			case !j.ended():
 				open = append(open, j)
-			} else if watched[j.JobID] || id != "" {
+			case first && id == "":
+				old = append(old, j)
+				continue
+			case slices.ContainsFunc(old, func(o job) bool { return o.JobID == j.JobID }):
+				continue
+			default:
 				ended = append(ended, j)
 			}
-			if watched[j.JobID] || id != "" {
-				if err := shown.job(&j); err != nil {
-					return err
-				}
+			if err := shown.job(&j); err != nil {
+				return err
 			}
 		}
-		if len(open) == 0 {
+		if len(open)+len(ended) == 0 && first {
+			a.printError(fmt.Sprintf("no job is running; waiting for the next one (Ctrl-C to stop). "+
+				"'tiercel jobs --all' lists %s", counted(len(old), "finished job")))
+		}
+		if len(open) == 0 && len(shown.lastPrinted) > 0 {
 			shown.finish()
 			for i := range ended {
 				if err := ended[i].outcome(); err != nil {
@@ -131,7 +139,7 @@ func (v *watchView) job(j *job) error {
 
 // draw shows the sum of the jobs in one bar.
 func (v *watchView) draw(jobs []job) {
-	if v.bar == nil {
+	if v.bar == nil || len(jobs) == 0 {
 		return
 	}
 	what := counted(len(jobs), "job")

@@ -47,14 +47,15 @@ func TestExplain_ToATokenOfOneTenantSaysWhatItIsNotTold(t *testing.T) {
 	c.server.Say("GET /cluster/placement/explain",
 		said(`{"path":"/a","tier":1,"tier_reason":"asked for","copies":2,"min_copies":1,"workers":[],"choice":["n-1",`+
 			`"n-2"],"open_volumes":[],"current":null}`))
-	assert.Equal(t, `tier 1: asked for
+	assert.Equal(t, `there is no file at /a
+
+a new write would get
+tier 1: asked for
 copies 2 wanted, 1 at least
 
 a write goes to n-1, n-2
 the scores of the workers and the open volumes are not shown: they would reveal
-the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one
-
-there is no file at /a`, lines(c.must("explain", "/a")))
+the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one`, lines(c.must("explain", "/a")))
 }
 
 func TestExplain_SaysWhatASuspectIs(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -41,7 +42,7 @@ Its copies are rebuilt elsewhere, and it may rejoin at any time. (In JSON it is 
 and decommissioned once all its copies are replaced.) While there is no master each node is
 asked whether it answers. Workers that were removed are left out without --all; --output
 json has them, too, with the state left.`,
-		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n" +
+		Example: "  tiercel workers\n  tiercel workers show store-2\n" +
 			"  tiercel workers --output json | jq '.workers[].state'",
 		Args: wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {
@@ -75,7 +76,7 @@ json has them, too, with the state left.`,
 }
 
 func printWorkers(out io.Writer, workers []worker) error {
-	t := newTable(out, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS")
+	t := newTable(out, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS\tID")
 	for _, w := range workers {
 		state := w.condition(time.Now())
 		if w.Draining {
@@ -88,9 +89,9 @@ func printWorkers(out io.Writer, workers []worker) error {
 		if w.IOLoad != nil {
 			load = fmt.Sprintf("%.0f %%", 100**w.IOLoad)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\n",
-			w.WorkerID, state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes, load, w.lag(),
-			w.Host, w.Address)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n",
+			cmp.Or(w.Name, w.WorkerID), state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes,
+			load, w.lag(), w.Host, w.Address, w.WorkerID)
 	}
 	return t.Flush()
 }
@@ -193,7 +194,7 @@ func (a *app) showWorkerCommand() *command {
 		Short: "Show one worker with its volumes and recent changes of state",
 		Long: `Shows one worker, the volumes of which it has a copy, and when and why its state changed.
 'tiercel workers' lists the names.`,
-		Example: "  tiercel workers show n-0123456789abcdef",
+		Example: "  tiercel workers show store-2",
 		Args:    wantArgs(1, 1, "one WORKER"),
 	}, func(c *command, r *remote, args []string) error {
 		one, err := r.conn.Worker(r.keepRaw(c), args[0])
@@ -239,14 +240,15 @@ stops when it learns of the removal. Empty it first with 'tiercel drain'. The co
 refused while the worker holds the only verified copy of any live data. --force removes it
 anyway and reports how much is lost. Shortages that the removal causes are printed as
 warnings.`,
-		Example: "  tiercel workers remove n-0123456789abcdef",
+		Example: "  tiercel workers remove store-2",
 		Args:    wantArgs(1, 1, "one WORKER"),
 	}, func(c *command, r *remote, args []string) error {
-		already, before := hasLeft(c.Context(), r.conn, args[0]), warningsNow(c.Context(), r.conn)
+		w, _ := r.conn.Worker(c.Context(), args[0]) // the removal reports any error
+		id, already, before := cmp.Or(w.WorkerID, args[0]), w.State == "left", warningsNow(c.Context(), r.conn)
 		lost := ""
-		err := r.conn.RemoveWorker(c.Context(), args[0], false)
+		err := r.conn.RemoveWorker(c.Context(), id, false)
 		if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
-			lost, err = tiercel.Message(err), r.conn.RemoveWorker(c.Context(), args[0], true)
+			lost, err = tiercel.Message(err), r.conn.RemoveWorker(c.Context(), id, true)
 		}
 		if err != nil {
 			return err
@@ -258,7 +260,7 @@ warnings.`,
 		}
 		if r.output == "json" {
 			return a.printJSON(map[string]any{
-				"worker_id": args[0], "removed": true, "already": already,
+				"worker_id": id, "removed": true, "already": already,
 				"warnings": append([]string{}, brought...),
 			})
 		}
@@ -266,18 +268,12 @@ warnings.`,
 		if already {
 			said = " was out of the cluster before"
 		}
-		fmt.Fprintln(a.stdout, args[0]+said)
+		fmt.Fprintln(a.stdout, cmp.Or(w.Name, id)+said)
 		printWarnings(a.stdout, brought)
 		return nil
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
 	return cmd
-}
-
-// hasLeft reports whether a worker has left the cluster; false when that cannot be known.
-func hasLeft(ctx context.Context, conn *tiercel.Client, id string) bool {
-	w, err := conn.Worker(ctx, id)
-	return err == nil && w.State == "left"
 }
 
 // warningsNow returns the warnings of the cluster's status, or nil on an error.

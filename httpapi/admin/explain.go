@@ -23,7 +23,7 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 	if r.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
 		return r, err
 	}
-	r.path, r.from = c.Params["path"], c.Params["from"]
+	r.path = c.Params["path"]
 	tier, known := model.ParseTier(c.Params["tier"])
 	switch r.tier = tier; {
 	case known:
@@ -44,10 +44,8 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 				int64(model.MaxContentBytes), parse.Clip(size))
 		}
 	}
-	if len(r.from) > 128 {
-		return r, parse.BadQuery("the worker %q does not exist; /cluster/workers lists them", parse.Clip(r.from))
-	}
-	return r, nil
+	r.from, err = resolve(c, c.Params["from"])
+	return r, err
 }
 
 // ExplainPlacement answers GET /cluster/placement/explain?path=&size=&tier=&from=.

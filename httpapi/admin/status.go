@@ -32,6 +32,7 @@ func Status(c *request.Call) error {
 			return err
 		}
 	} else {
+		c.Env.LearnNames(reply)
 		a = NewStatus(reply)
 		a.Space = SpaceOf(reply.Space, request.NeedManage.Check(c.Who) == nil) // only an admin may read all tenants
 		learnDebt(c, a, reply)

@@ -79,30 +79,57 @@ func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
 
 // ListTiers answers GET /tiers.
 func ListTiers(c *request.Call) error {
-	status, err := askMaster(c, c.Env.Gateway.Cluster)
+	tiers, err := readTiers(c)
 	if err != nil {
 		return err
 	}
-	out := api.TierList{}
+	return c.AnswerValue(api.TierList{Tiers: tiers})
+}
+
+// ShowTier answers GET /tiers/{id}/config.
+func ShowTier(c *request.Call) error {
+	tier, err := tierID(c)
+	if err != nil {
+		return err
+	}
+	tiers, err := readTiers(c)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(tiers[tier-1])
+}
+
+func readTiers(c *request.Call) (tiers []api.TierInfo, err error) {
+	status, err := askMaster(c, c.Env.Gateway.Cluster)
+	if err != nil {
+		return nil, err
+	}
 	for _, t := range model.Tiers {
 		a := newTier(status, t)
 		if !c.Who.Cluster() {
 			a.Files, a.LogicalBytes = nil, nil // sums over all tenants
 		}
-		out.Tiers = append(out.Tiers, a)
+		tiers = append(tiers, a)
 	}
-	return c.AnswerValue(out)
+	return tiers, nil
+}
+
+func tierID(c *request.Call) (model.Tier, error) {
+	text, _ := c.HTTP.UserValue("id").(string)
+	if text != "1" && text != "2" && text != "3" {
+		return 0, model.Errorf(model.CodeNotFound, "find tier",
+			"there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", parse.Clip(text))
+	}
+	return model.Tier(text[0] - '0'), nil
 }
 
 // ChangeTier answers PUT /tiers/{id}/config: 200 with the tier as it is then. Fields
 // that are not given stay; null sets the default.
 func ChangeTier(c *request.Call) error {
-	text, _ := c.HTTP.UserValue("id").(string)
-	if text != "1" && text != "2" && text != "3" {
-		return model.Errorf(model.CodeNotFound, "change tier",
-			"there is no tier %q; there are 1 (critical), 2 (important) and 3 (rebuildable)", parse.Clip(text))
+	tier, err := tierID(c)
+	if err != nil {
+		return err
 	}
-	tier := model.Tier(text[0] - '0')
 	body, err := c.ReadJSON()
 	if err != nil {
 		return err

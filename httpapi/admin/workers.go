@@ -7,12 +7,16 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/names"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
 	"tiercel/messages"
 )
+
+// maxWorkerBytes limits the name of a worker with its suffix.
+const maxWorkerBytes = 160
 
 var volumeStates = map[messages.VolumeState]string{
 	messages.VolumeState_OPEN: "open", messages.VolumeState_SEALED: "sealed", messages.VolumeState_RETIRING: "retiring",
@@ -104,14 +108,29 @@ func ListWorkers(c *request.Call) error {
 	return c.AnswerValue(out)
 }
 
-// workerID is the segment of the path that names a worker.
+// workerID returns the id of the worker that the path names.
 func workerID(c *request.Call) (string, error) {
 	text, _ := c.HTTP.UserValue("id").(string)
-	id, err := url.PathUnescape(text)
-	if err != nil || id == "" || len(id) > 128 {
-		return "", parse.BadTarget("the worker id %q is not valid; /cluster/workers lists them", parse.Clip(text))
+	word, err := url.PathUnescape(text)
+	if err != nil || word == "" {
+		return "", parse.BadTarget("the worker %q is not valid; /cluster/workers lists them", parse.Clip(text))
 	}
-	return id, nil
+	return resolve(c, word)
+}
+
+// resolve returns the id for a worker's name or id. It never uses cached names: a name may have moved to another node.
+func resolve(c *request.Call, word string) (string, error) {
+	if len(word) > maxWorkerBytes {
+		return "", parse.BadTarget("the worker %q does not exist; /cluster/workers lists them", parse.Clip(word))
+	}
+	if names.ID.FindString(word) == word { // also if it is empty
+		return word, nil
+	}
+	reply, err := askMaster(c, c.Env.Gateway.Cluster)
+	if err != nil {
+		return "", err
+	}
+	return c.Env.LearnNames(reply).Resolve(word)
 }
 
 // ShowWorker answers GET /cluster/workers/{id}.
@@ -184,8 +203,11 @@ func Promote(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	if id == "" || len(id) > 128 {
+	if id == "" {
 		return parse.BadJSON("the field \"worker_id\" must name a worker; /cluster/workers lists them")
+	}
+	if id, err = resolve(c, id); err != nil {
+		return err
 	}
 	m, err := request.Operate[*messages.PromoteWorkerReply](c, &messages.PromoteWorker{Node: id})
 	if err != nil {

@@ -12,6 +12,8 @@
 //   - A field with omitempty is absent from JSON when it is empty. Every other field of
 //     an answer is always there.
 //   - Units are in the names: _bytes, _seconds, _ms. Sizes are of bytes, never of kilobytes.
+//   - The server fills a field with the tag names:"F" from the field F, with names in place of node ids. It stays empty
+//     if no name is known. A text with the tag names:"" is its own source.
 //   - A client ignores fields that it does not know: a newer server may send more.
 //
 // Read first: status.go, files.go, errors.go.

@@ -14,12 +14,13 @@ type Event struct {
 	ID uint64    `json:"id"` // counts from 1 without gaps, the same on every node
 	At Timestamp `json:"at"` // by the clock of the master
 	// master, worker, job, brake, volume, config, license, link, cluster
-	Kind     string `json:"kind"`
-	Severity string `json:"severity"`            // info, warning, critical
-	Text     string `json:"text"`                // what happened
-	Cause    string `json:"cause,omitempty"`     // why
-	WorkerID string `json:"worker_id,omitempty"` // the worker that it is about
-	JobID    string `json:"job_id,omitempty"`    // the job that it is about
+	Kind       string `json:"kind"`
+	Severity   string `json:"severity"`                 // info, warning, critical
+	Text       string `json:"text" names:""`            // what happened
+	Cause      string `json:"cause,omitempty" names:""` // why
+	WorkerID   string `json:"worker_id,omitempty"`      // the worker that it is about
+	WorkerName string `json:"worker_name,omitempty" names:"WorkerID"`
+	JobID      string `json:"job_id,omitempty"` // the job that it is about
 	// Of an election: the time from the last message of the old master until the new one started.
 	WritesWaitedMs int64 `json:"writes_waited_ms,omitempty"`
 }

@@ -16,23 +16,24 @@ type RebalanceList struct {
 // Job is something that the cluster does in the background.
 type Job struct {
 	JobID          string       `json:"job_id"`
-	Kind           string       `json:"kind"`           // such as repair; the schema JobKind of /openapi.json has all
-	State          string       `json:"state"`          // running, paused, done, cancelled
-	Subject        string       `json:"subject"`        // worker that it is about; empty: the cluster
+	Kind           string       `json:"kind"`    // such as repair; the schema JobKind of /openapi.json has all
+	State          string       `json:"state"`   // running, paused, done, cancelled
+	Subject        string       `json:"subject"` // worker that it is about; empty: the cluster
+	SubjectName    string       `json:"subject_name,omitempty" names:"Subject"`
 	Tier           int          `json:"tier,omitempty"` // whose copies are adapted; absent for other kinds
-	Cause          string       `json:"cause"`
+	Cause          string       `json:"cause" names:""`
 	Progress       Progress     `json:"progress"`
 	EtaSeconds     *float64     `json:"eta_seconds"` // null: not known
 	BytesPerSecond float64      `json:"bytes_per_second"`
 	Limit          *int64       `json:"bandwidth_limit_bytes_per_second"` // of its own; null: only the cluster's
-	Blockers       []string     `json:"blockers"`                         // why it cannot continue
+	Blockers       []string     `json:"blockers" names:""`                // why it cannot continue
 	Quarantined    []Quarantine `json:"quarantined"`
 	Moves          []Move       `json:"moves"` // under way
 	CreatedAt      *Timestamp   `json:"created_at"`
 	ChangedAt      *Timestamp   `json:"changed_at"`
 	EndedAt        *Timestamp   `json:"ended_at"` // null: it has not ended
 	// Warnings lists the shortages that the job will cause. Only the answer that starts it has them.
-	Warnings []string `json:"warnings,omitempty"`
+	Warnings []string `json:"warnings,omitempty" names:""`
 	// Unchecked is true in the answer about one job if there is no master, so the answer may be stale.
 	Unchecked bool `json:"unchecked,omitempty"`
 }
@@ -49,7 +50,7 @@ type Progress struct {
 // Quarantine is an item that could not be done; the job goes on without it.
 type Quarantine struct {
 	VolumeID uint64     `json:"volume_id"`
-	Reason   string     `json:"reason"`
+	Reason   string     `json:"reason" names:""`
 	Since    *Timestamp `json:"since"` // null: not known
 }
 
@@ -58,8 +59,10 @@ type Move struct {
 	VolumeID uint64 `json:"volume_id"`
 	From     string `json:"from"` // empty: a copy is made that was missing
 	To       string `json:"to"`   // empty: a copy is removed
+	FromName string `json:"from_name,omitempty" names:"From"`
+	ToName   string `json:"to_name,omitempty" names:"To"`
 	Bytes    int64  `json:"bytes"`
-	Why      string `json:"why"`
+	Why      string `json:"why" names:""`
 }
 
 // Plan is what a job would do: the answer to a dry run, and to a request for a job that
@@ -70,8 +73,8 @@ type Plan struct {
 	PlanBytes       int64    `json:"plan_bytes"`
 	PlanItems       int64    `json:"plan_items"`       // all moves
 	EstimateSeconds *float64 `json:"estimate_seconds"` // null: not known
-	Blockers        []string `json:"blockers"`
-	Warnings        []string `json:"warnings"` // shortages that the job would cause
+	Blockers        []string `json:"blockers" names:""`
+	Warnings        []string `json:"warnings" names:""` // shortages that the job would cause
 }
 
 // RebalanceRequest starts a rebalance, or asks what it would move.

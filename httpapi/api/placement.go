@@ -11,7 +11,8 @@ type Explanation struct {
 	MinCopies   int            `json:"min_copies"` // below which writes are refused
 	Weights     PlacementTerms `json:"weights"`
 	Workers     []ScoredWorker `json:"workers"`
-	Choice      []string       `json:"choice"`       // workers that the next write goes to, the primary first
+	Choice      []string       `json:"choice"` // workers that the next write goes to, the primary first
+	ChoiceNames []string       `json:"choice_names,omitempty" names:"Choice"`
 	OpenVolumes []PlacedVolume `json:"open_volumes"` // that take writes of this tier now
 	Current     *CurrentPlace  `json:"current"`      // null: there is no such file
 }
@@ -28,10 +29,11 @@ type PlacementTerms struct {
 // ScoredWorker is a worker as a place for new content.
 type ScoredWorker struct {
 	WorkerID    string         `json:"worker_id"`
+	WorkerName  string         `json:"worker_name,omitempty" names:"WorkerID"`
 	Terms       PlacementTerms `json:"terms"`
 	Score       float64        `json:"score"`   // weighted sum of the terms
 	Refusal     *string        `json:"refusal"` // name of the filter that keeps it out; null: none does
-	Detail      string         `json:"detail"`
+	Detail      string         `json:"detail" names:""`
 	OpenVolumes int            `json:"open_volumes"` // of which it has a copy
 	Chosen      bool           `json:"chosen"`
 	Place       *int           `json:"place"` // in the choice, from 1; null: it is not chosen
@@ -44,16 +46,17 @@ type PlacedVolume struct {
 	Tier     int            `json:"tier"`
 	EndBytes *int64         `json:"end_bytes"` // of all content in it; null for the token of one tenant
 	Members  []VolumeMember `json:"members"`
-	Decision string         `json:"decision"` // why these members, as it was logged
+	Decision string         `json:"decision" names:""` // why these members, as it was logged
 }
 
 // VolumeMember is a worker with a copy of a volume.
 type VolumeMember struct {
-	WorkerID string  `json:"worker_id"`
-	Primary  bool    `json:"primary"`
-	Verified bool    `json:"verified"` // the copy is complete and intact
-	JobID    *string `json:"job_id"`   // that brings the copy here; null: none does
-	Cause    string  `json:"cause"`    // why the copy came later; empty: it was there from the start
+	WorkerID   string  `json:"worker_id"`
+	WorkerName string  `json:"worker_name,omitempty" names:"WorkerID"`
+	Primary    bool    `json:"primary"`
+	Verified   bool    `json:"verified"`       // the copy is complete and intact
+	JobID      *string `json:"job_id"`         // that brings the copy here; null: none does
+	Cause      string  `json:"cause" names:""` // why the copy came later; empty: it was there from the start
 }
 
 // CurrentPlace is where a file is and why.

@@ -29,9 +29,10 @@ type VolumeCounts struct {
 
 // Follower is a worker whose copies of open volumes follow those of the primaries.
 type Follower struct {
-	WorkerID string `json:"worker_id"`
-	LagBytes int64  `json:"lag_bytes"`
-	LagMs    int64  `json:"lag_ms"`
+	WorkerID   string `json:"worker_id"`
+	WorkerName string `json:"worker_name,omitempty" names:"WorkerID"`
+	LagBytes   int64  `json:"lag_bytes"`
+	LagMs      int64  `json:"lag_ms"`
 }
 
 // AffectedFileList is one page of files with content that cannot be read.

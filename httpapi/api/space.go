@@ -18,13 +18,14 @@ type StatusSpace struct {
 
 // Pin is a download, a link transfer or a backup that keeps deleted content on disk.
 type Pin struct {
-	Kind     string     `json:"kind"`
-	Bytes    int64      `json:"bytes"`
-	BackupID uint64     `json:"backup_id,omitempty"`
-	Until    *Timestamp `json:"until,omitempty"`     // of a backup
-	WorkerID string     `json:"worker_id,omitempty"` // the node that serves the download or the link
-	Tenant   string     `json:"tenant,omitempty"`    // only for an admin of the cluster
-	Path     string     `json:"path,omitempty"`      // only for an admin of the cluster
+	Kind       string     `json:"kind"`
+	Bytes      int64      `json:"bytes"`
+	BackupID   uint64     `json:"backup_id,omitempty"`
+	Until      *Timestamp `json:"until,omitempty"`     // of a backup
+	WorkerID   string     `json:"worker_id,omitempty"` // the node that serves the download or the link
+	WorkerName string     `json:"worker_name,omitempty" names:"WorkerID"`
+	Tenant     string     `json:"tenant,omitempty"` // only for an admin of the cluster
+	Path       string     `json:"path,omitempty"`   // only for an admin of the cluster
 }
 
 // Backup is a backup whose content the cluster still keeps.

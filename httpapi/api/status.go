@@ -25,9 +25,10 @@ type ClusterStatus struct {
 
 // StatusMaster is the node that leads the cluster.
 type StatusMaster struct {
-	WorkerID string     `json:"worker_id"`
-	Address  string     `json:"address"` // host:port for other nodes
-	Since    *Timestamp `json:"since"`   // null: not known
+	WorkerID   string     `json:"worker_id"`
+	WorkerName string     `json:"worker_name,omitempty" names:"WorkerID"`
+	Address    string     `json:"address"` // host:port for other nodes
+	Since      *Timestamp `json:"since"`   // null: not known
 }
 
 // StatusWorkers counts workers by state, without those that left. A count that is not
@@ -97,10 +98,11 @@ type StatusArchive struct {
 
 // Master is the node that leads the cluster, and the candidates to succeed it.
 type Master struct {
-	WorkerID string     `json:"worker_id"`
-	Address  string     `json:"address"` // host:port for other nodes
-	Epoch    string     `json:"epoch"`   // generation.term
-	Since    *Timestamp `json:"since"`   // null: not known
+	WorkerID   string     `json:"worker_id"`
+	WorkerName string     `json:"worker_name,omitempty" names:"WorkerID"`
+	Address    string     `json:"address"` // host:port for other nodes
+	Epoch      string     `json:"epoch"`   // generation.term
+	Since      *Timestamp `json:"since"`   // null: not known
 	// Promoted is true if an operator chose this master. It then stays although others rank higher.
 	Promoted   bool        `json:"promoted"`
 	Candidates []Candidate `json:"candidates"` // the next master first
@@ -108,21 +110,23 @@ type Master struct {
 
 // Candidate is a worker that could become master.
 type Candidate struct {
-	WorkerID string             `json:"worker_id"`
-	Rank     int                `json:"rank"`              // from 0, the best
-	Score    float64            `json:"score"`             // 0 to 1
-	Terms    map[string]float64 `json:"terms"`             // of which the score is made; null: none
-	Refusal  string             `json:"refusal,omitempty"` // why it cannot; absent: it can
+	WorkerID   string             `json:"worker_id"`
+	WorkerName string             `json:"worker_name,omitempty" names:"WorkerID"`
+	Rank       int                `json:"rank"`                       // from 0, the best
+	Score      float64            `json:"score"`                      // 0 to 1
+	Terms      map[string]float64 `json:"terms"`                      // of which the score is made; null: none
+	Refusal    string             `json:"refusal,omitempty" names:""` // why it cannot; absent: it can
 }
 
 // PromoteRequest asks for a worker to become master.
 type PromoteRequest struct {
-	WorkerID string `json:"worker_id"`
+	WorkerID string `json:"worker_id"` // or its name
 }
 
 // Promotion is the answer to a PromoteRequest. The worker takes the lead a moment later.
 type Promotion struct {
-	WorkerID string `json:"worker_id"`
-	Epoch    string `json:"epoch"`   // generation.term
-	Already  bool   `json:"already"` // it was already the master
+	WorkerID   string `json:"worker_id"`
+	WorkerName string `json:"worker_name,omitempty" names:"WorkerID"`
+	Epoch      string `json:"epoch"`   // generation.term
+	Already    bool   `json:"already"` // it was already the master
 }

@@ -10,6 +10,7 @@ type WorkerList struct {
 // Worker is the storage part of one node. Fields that the master does not know are null.
 type Worker struct {
 	WorkerID    string  `json:"worker_id"`
+	Name        string  `json:"name,omitempty" names:"WorkerID"`
 	Address     string  `json:"address"`      // host:port for other nodes
 	HTTPAddress *string `json:"http_address"` // URL for clients
 	// State is healthy, degraded (some heartbeats missed), unreachable, decommissioned (its
@@ -58,6 +59,6 @@ type WorkerTransition struct {
 	From             string    `json:"from"`
 	To               string    `json:"to"`
 	MissedHeartbeats int       `json:"missed_heartbeats"`
-	Cause            string    `json:"cause"`
+	Cause            string    `json:"cause" names:""`
 	At               Timestamp `json:"at"`
 }

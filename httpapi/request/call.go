@@ -231,7 +231,7 @@ func (c *Call) fail(err error) {
 	}
 	if p := c.Route.protocol; p != nil {
 		if err != errAnswered {
-			p.Reject(&c.HTTP.Response, string(c.RequestID), render.ClientError(err))
+			p.Reject(&c.HTTP.Response, string(c.RequestID), c.clientError(err))
 		}
 		return
 	}
@@ -239,7 +239,7 @@ func (c *Call) fail(err error) {
 		err = parse.BadTarget("the path has more than the %d bytes that are allowed, and no S3 object has it",
 			model.MaxPathBytes)
 	}
-	e := render.ClientError(err)
+	e := c.clientError(err)
 	c.Failed = e.Code
 	c.Route.Metrics.CountError(string(e.Code))
 	if e.Code == model.CodeInternal || e.Code == model.CodeCorrupt {

@@ -27,6 +27,7 @@ type Env struct {
 
 	Gets, SmallPuts SharedTimeout
 
+	names    atomic.Pointer[cachedNames]
 	idPrefix string
 	requests atomic.Uint64
 	InFlight atomic.Int64 // for the metrics; gate has the limits
@@ -43,6 +44,7 @@ type Env struct {
 // NewEnv applies the defaults of cfg and registers the metrics of requests.
 func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s := &Env{Config: cfg.WithDefaults(), Gateway: gw, Base: base, idPrefix: newIDPrefix()}
+	s.names.Store(new(cachedNames))
 	short := s.Config.Crowded
 	s.Config.Crowded = func() bool {
 		return s.Gate.Crowded() || s.Batches.short() || s.Spooled.short() || short()

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"reflect"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -77,6 +79,12 @@ func (c *Call) AnswerValue(v any) error { return c.AnswerValueAs(fasthttp.Status
 
 // AnswerValueAs answers with status and v as JSON.
 func (c *Call) AnswerValueAs(status int, v any) error {
+	if strings.HasPrefix(c.Route.Pattern, BasePath+"/cluster/") {
+		copied := reflect.New(reflect.TypeOf(v)).Elem()
+		copied.Set(reflect.ValueOf(v))
+		c.addNames(copied)
+		v = copied.Interface()
+	}
 	body, err := json.Marshal(v)
 	if err != nil {
 		return model.Errorf(model.CodeInternal, "answer", "the answer cannot be written: %w", err)

@@ -111,7 +111,7 @@ class Cluster:
         for line in self.process.stdout:
             ready += re.findall(r"^ready http=(\S+)", line)  # in the order in which the nodes became ready
             if "process ids" in line:
-                pids = {f"host-{n}": int(pid) for n, pid in re.findall(r"node-(\d+) (\d+)", line)}
+                pids = {name: int(pid) for name, pid in re.findall(r"(node-\d+) (\d+)", line)}
                 break
         if not pids:
             with open(os.path.join(self.dir, "log")) as log:
@@ -126,7 +126,7 @@ class Cluster:
                 raise RuntimeError(f"the cluster did not get three voters: {workers}")
             time.sleep(0.05)
         self.servers = [w["http_address"] for w in workers]
-        self.pids = [pids[w["host"]] for w in workers]
+        self.pids = [pids[w["name"]] for w in workers]
 
     def kill(self, node: int) -> None:
         os.kill(self.pids[node], signal.SIGKILL)

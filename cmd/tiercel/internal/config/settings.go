@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	nodenames "tiercel/cluster/names"
 )
 
 // Server is the validated configuration of `tiercel server`.
@@ -23,6 +25,7 @@ type Server struct {
 	DC        string // label; may be empty
 	Rack      string // label; may be empty
 	Host      string // label; empty: the machine's id
+	Name      string // empty: Host, or else the host name
 	Capacity  int64  // bytes the node may use; 0: auto, what the file system has
 
 	HeartbeatInterval       time.Duration
@@ -131,7 +134,15 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseLabel(&s.DC, v) }},
 	{name: "rack", usage: "`LABEL` of the rack",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Rack, v) }},
-	{name: "host", usage: "`LABEL` of the failure domain (default: the machine's id)",
+	{name: "name", usage: "`NAME` of this node in commands and their output (default: --host, or else the host name)",
+		parse: func(s *Server, v string) error {
+			if s.Name = v; v != "" && !nodenames.Valid(v) {
+				return fmt.Errorf("%q is not a name such as store-1: use letters, digits, '.', '_' and '-', no id", v)
+			}
+			return nil
+		}},
+	{name: "host",
+		usage: "`LABEL` of the failure domain; a host never has two copies of a file (default: the machine's id)",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Host, v) }},
 	{name: "capacity", value: "auto", usage: "`BYTES` the node may use, such as 500GiB; auto: what the file system has",
 		parse: func(s *Server, v string) error { return parseCapacity(&s.Capacity, v) }},

@@ -3,7 +3,6 @@ package dev
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,10 +12,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"tiercel/cluster/model"
 )
@@ -31,19 +29,13 @@ type Options struct {
 	Nodes          int
 	Heartbeat      time.Duration
 	MasterInterval time.Duration
-	License        string // text that the cluster runs under; empty: none
+	License        string // text that the cluster runs under
 	TLS            bool   // certificates and a token, too
 	Out            io.Writer
 }
 
-// ports of one node, kept in ports.yaml.
-type ports struct {
-	HTTP int `yaml:"http"`
-	RPC  int `yaml:"rpc"`
-	S3   int `yaml:"s3"`
-}
-
 const (
+	starting    = "start local cluster" // the operation, for errors
 	readyWithin = 60 * time.Second
 	stopWithin  = 20 * time.Second
 )
@@ -59,6 +51,7 @@ func Run(ctx context.Context, opt Options) error {
 		return err
 	}
 	c.explain()
+	c.serve(ctx)
 	<-ctx.Done()
 	return nil
 }
@@ -66,10 +59,16 @@ func Run(ctx context.Context, opt Options) error {
 // up starts the nodes, and waits until they are ready or ctx ends.
 func (c *cluster) up(ctx context.Context) (err error) {
 	opt := c.opt
-	if c.ports, err = readPorts(opt.Dir, opt.Nodes); err != nil {
+	if err := os.MkdirAll(opt.Dir, 0o755); err != nil {
 		return err
 	}
-	if err := writeLicense(opt); err != nil {
+	if err := c.listen(); err != nil {
+		return err
+	}
+	if c.ports, err = choosePorts(opt.Dir, opt.Nodes, standard); err != nil {
+		return err
+	}
+	if err := os.WriteFile(licenseFile(opt.Dir), []byte(opt.License), 0o644); err != nil {
 		return err
 	}
 	if opt.TLS && c.secured == nil {
@@ -84,33 +83,27 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		c.nodes = append(c.nodes, n)
 		// A new cluster needs its founder first. In an existing cluster, no node is ready until a quorum runs, so do
 		// not wait.
 		if i == 0 && !founded {
-			if err := c.waitReady(ctx, n); err != nil {
+			if err := c.waitReady(ctx, n, readyWithin); err != nil {
 				return err
 			}
 		}
 	}
-	var up []*node
 	for _, n := range c.nodes {
-		err := c.waitReady(ctx, n)
-		switch {
-		case err == nil:
-			up = append(up, n)
-		case founded && model.CodeOf(err) == model.CodeUnavailable:
-			c.printf(
-				"node-%d is left out; the others go on. If it was removed from the cluster, remove its directory, "+
-					"and the next start makes a new node", n.number)
-		default:
+		if err := c.waitReady(ctx, n, readyWithin); founded && model.CodeOf(err) == model.CodeUnavailable {
+			c.printf("continuing without %s. If it was removed from the cluster, delete its directory, "+
+				"and 'tiercel dev start %[1]s' creates a new node", n.name)
+		} else if err != nil {
 			return err
 		}
 	}
-	if len(up) == 0 {
-		return model.Errorf(model.CodeUnavailable, "start local cluster",
-			"every node ended before it was ready; their logs in %s say why", opt.Dir)
+	if len(c.urls()) == 0 && ctx.Err() == nil {
+		return model.Errorf(model.CodeUnavailable, starting,
+			"every node exited before it was ready; see their logs in %s", opt.Dir)
 	}
-	c.nodes = up
 	return nil
 }
 
@@ -118,67 +111,35 @@ func (c *cluster) up(ctx context.Context) (err error) {
 type cluster struct {
 	opt     Options
 	ports   []ports
-	nodes   []*node
+	nodes   []*node     // in the order of ports; only serveControl uses them between serve and stop
 	secured *secured    // nil: neither TLS nor tokens
 	mu      *sync.Mutex // one line at a time to Out
-	ends    bool
+	ends    atomic.Bool
+	control net.Listener // nil if it cannot be opened
+	serving sync.WaitGroup
 }
 
 type node struct {
-	number int
-	cmd    *exec.Cmd
-	ready  chan struct{}
-	done   chan struct{}
+	name  string
+	cmd   *exec.Cmd
+	ready chan struct{}
+	done  chan struct{}
 }
 
-// readPorts returns the ports of an earlier run, and free ones for new nodes.
-func readPorts(dir string, n int) ([]ports, error) {
-	const op = "start local cluster"
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, op, "%s cannot be made: %w", dir, err)
+func (n *node) running() bool {
+	select {
+	case <-n.done:
+		return false
+	default:
+		return true
 	}
-	name := filepath.Join(dir, "ports.yaml")
-	var known []ports
-	text, err := os.ReadFile(name)
-	if err == nil {
-		err = yaml.Unmarshal(text, &known)
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"%s cannot be read; remove it, or choose another directory with --data-dir: %w", name, err)
-	}
-	var open []net.Listener
-	defer func() {
-		for _, l := range open {
-			_ = l.Close() // only its number was wanted
-		}
-	}()
-	known = append(known, make([]ports, max(0, n-len(known)))...)
-	for i := range known {
-		for _, port := range []*int{&known[i].HTTP, &known[i].RPC, &known[i].S3} {
-			if *port != 0 {
-				continue
-			}
-			l, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				return nil, model.Errorf(model.CodeUnavailable, op, "no free port: %w", err)
-			}
-			open = append(open, l)
-			*port = l.Addr().(*net.TCPAddr).Port
-		}
-	}
-	if text, err = yaml.Marshal(known); err == nil {
-		err = os.WriteFile(name, text, 0o644)
-	}
-	if err != nil {
-		return nil, model.Errorf(model.CodeUnavailable, op, "%s cannot be written: %w", name, err)
-	}
-	return known, nil
 }
+
+func licenseFile(dir string) string { return filepath.Join(dir, "license.txt") }
 
 func (c *cluster) start(i int) (*node, error) {
-	name := fmt.Sprintf("node-%d", i+1)
-	log, err := os.OpenFile(filepath.Join(c.opt.Dir, name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	name := nodeName(i)
+	log, err := os.OpenFile(c.logOf(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, model.Errorf(model.CodeUnavailable, "start "+name, "its log cannot be opened: %w", err)
 	}
@@ -186,12 +147,10 @@ func (c *cluster) start(i int) (*node, error) {
 	args := []string{
 		"server", "--data-dir", filepath.Join(c.opt.Dir, name), "--http", address(c.ports[i].HTTP), "--rpc",
 		address(c.ports[i].RPC), "--s3", address(c.ports[i].S3),
-		"--host", fmt.Sprintf("host-%d", i+1), "--rack", fmt.Sprintf("rack-%d", i%2+1), "--dc", "local", "--disk-type",
+		"--host", name, "--rack", fmt.Sprintf("rack-%d", i%2+1), "--dc", "local", "--disk-type",
 		diskTypes[i%len(diskTypes)],
 		"--heartbeat-interval", c.opt.Heartbeat.String(), "--master-heartbeat-interval", c.opt.MasterInterval.String(),
-	}
-	if c.opt.License != "" {
-		args = append(args, "--license", licenseFile(c.opt.Dir))
+		"--name", name, "--license", licenseFile(c.opt.Dir),
 	}
 	if c.secured != nil {
 		args = append(args, c.secured.args(i)...)
@@ -212,32 +171,25 @@ func (c *cluster) start(i int) (*node, error) {
 	if err != nil {
 		return nil, model.Errorf(model.CodeUnavailable, "start "+name, "the process cannot be started: %w", err)
 	}
-	n := &node{number: i + 1, cmd: cmd, ready: make(chan struct{}), done: make(chan struct{})}
-	c.nodes = append(c.nodes, n)
+	n := &node{name: name, cmd: cmd, ready: make(chan struct{}), done: make(chan struct{})}
 	go c.follow(n, out)
 	return n, nil
 }
-
-func address(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 // follow prints the ready line and says when the process ends.
 func (c *cluster) follow(n *node, out io.Reader) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {
-		c.printf("%s", lines.Text())
 		if strings.HasPrefix(lines.Text(), "ready ") {
+			c.printf("%s name=%s", lines.Text(), n.name)
 			close(n.ready)
 			break
 		}
 	}
 	_, _ = io.Copy(io.Discard, out) // nothing more is expected
 	_ = n.cmd.Wait()                // its status is in ProcessState
-	c.mu.Lock()
-	ends := c.ends
-	c.mu.Unlock()
-	if !ends {
-		c.printf("node-%d has ended: %s; its log is %s", n.number, n.cmd.ProcessState,
-			filepath.Join(c.opt.Dir, fmt.Sprintf("node-%d.log", n.number)))
+	if !c.ends.Load() {
+		c.printf("%s exited (%s); its log is %s", n.name, n.cmd.ProcessState, c.logOf(n.name))
 	}
 	close(n.done)
 }
@@ -248,84 +200,46 @@ func (c *cluster) printf(format string, args ...any) {
 	fmt.Fprintf(c.opt.Out, format+"\n", args...)
 }
 
-func (c *cluster) waitReady(ctx context.Context, n *node) error {
-	op := fmt.Sprintf("start node-%d", n.number)
-	log := filepath.Join(c.opt.Dir, fmt.Sprintf("node-%d.log", n.number))
+func (c *cluster) logOf(name string) string { return filepath.Join(c.opt.Dir, name+".log") }
+
+func (c *cluster) waitReady(ctx context.Context, n *node, limit time.Duration) error {
 	select {
 	case <-n.ready:
-		return nil
 	case <-ctx.Done():
-		return nil
 	case <-n.done:
-		return model.Errorf(model.CodeUnavailable, op, "it ended before it was ready; %s says why", log)
-	case <-time.After(readyWithin):
-		return model.Errorf(model.CodeDeadlineExceeded, op,
-			"it was not ready within %v; %s may say why", readyWithin, log)
+		return model.Errorf(model.CodeUnavailable, "start "+n.name,
+			"it exited before it was ready; see %s", c.logOf(n.name))
+	case <-time.After(limit):
+		return model.Errorf(model.CodeDeadlineExceeded, "start "+n.name,
+			"it was not ready within %v; see %s", limit, c.logOf(n.name))
+	}
+	return nil
+}
+
+// serve answers control requests in the background, until stop is called.
+func (c *cluster) serve(ctx context.Context) {
+	if c.control != nil {
+		c.serving.Go(func() { c.serveControl(ctx) })
 	}
 }
 
-func (c *cluster) explain() {
-	first := 0
-	if len(c.nodes) > 0 {
-		first = c.nodes[0].number - 1
-	}
-	url, environment, curl, more := "http://"+address(c.ports[first].HTTP), "", "", ""
-	if c.secured != nil {
-		url, environment, curl, more =
-			"https://"+address(c.ports[first].HTTP), c.secured.environment(), c.secured.curl(), c.secured.more()
-	}
-	pids := make([]string, len(c.nodes))
-	for i, n := range c.nodes {
-		pids[i] = fmt.Sprintf("node-%d %d", n.number, n.cmd.Process.Pid)
-	}
-	another := ""
-	if len(c.nodes) > 1 {
-		scheme, _, _ := strings.Cut(url, "://")
-		another = fmt.Sprintf("\nName several nodes, so that commands work while one is down: --server %s,%s://%s", url,
-			scheme, address(c.ports[c.nodes[1].number-1].HTTP))
-	}
-	c.printf(`
-%d nodes are up; data and logs are in %s. Any of them takes requests:
-
-  export TIERCEL_SERVER=%s%s
-  tiercel workers
-  tiercel master
-  curl %s-T README.md %s/api/v1/storage/files/models/readme
-  curl %s%s/api/v1/storage/files/models/readme
-  %s
-%s
-Kill one with kill -9 and watch; their process ids: %s.%s
-Ctrl-C stops them all; the same command starts them again.`,
-		len(c.nodes), c.opt.Dir, url, environment, curl, url, curl, url, c.s3Example(first), more,
-		strings.Join(pids, ", "), another)
-}
-
-// s3Example lists a bucket with the command line of AWS.
-func (c *cluster) s3Example(i int) string {
-	const list = "aws --endpoint-url %s://%s s3 ls s3://models/"
-	if c.secured != nil {
-		return "env $(cat " + c.secured.s3Key() + ") AWS_CA_BUNDLE=" + c.secured.ca() + " " +
-			fmt.Sprintf(list, "https", address(c.ports[i].S3))
-	}
-	return "AWS_ACCESS_KEY_ID=tiercel-dev AWS_SECRET_ACCESS_KEY=tiercel-dev " +
-		fmt.Sprintf(list, "http", address(c.ports[i].S3))
-}
-
-// stop sends SIGTERM to every process, and SIGKILL after stopWithin.
+// stop closes the control socket and stops all nodes.
 func (c *cluster) stop() {
-	c.mu.Lock()
-	c.ends = true
-	c.mu.Unlock()
-	for _, n := range c.nodes {
-		_ = n.cmd.Process.Signal(syscall.SIGTERM) // it may have ended already
+	c.ends.Store(true)
+	if c.control != nil {
+		_ = c.control.Close()
 	}
-	deadline := time.After(stopWithin)
-	for _, n := range c.nodes {
-		select {
-		case <-n.done:
-		case <-deadline:
-			_ = n.cmd.Process.Kill()
-			<-n.done
-		}
+	c.serving.Wait()
+	halt(syscall.SIGTERM, c.nodes...)
+}
+
+// halt sends a signal to nodes, and waits until they have exited. It sends SIGKILL after stopWithin.
+func halt(signal syscall.Signal, nodes ...*node) {
+	for _, n := range nodes {
+		_ = n.cmd.Process.Signal(signal) // it may have exited already
+		defer time.AfterFunc(stopWithin, func() { _ = n.cmd.Process.Kill() }).Stop()
+	}
+	for _, n := range nodes {
+		<-n.done
 	}
 }

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -47,7 +48,7 @@ func TestExplain_NamesTheFilesOfASecuredCluster(t *testing.T) {
 
 	open := said(nil)
 	assert.NotContains(t, open, "token", "nobody needs one")
-	assert.Contains(t, open, "s3://models/\n\nKill one")
+	assert.Contains(t, open, "does not have the default port 8880")
 	assert.NotContains(t, open, "%!")
 	assert.NotContains(t, said(made), "%!")
 }
@@ -80,4 +81,20 @@ func TestSecure_FinishesWhatAStartThatWasCutShortHasBegun(t *testing.T) {
 	require.NoError(t, os.WriteFile(made.admin, []byte("no token\n"), 0o600))
 	_, err = secure(dir, 1)
 	assert.Equal(t, model.CodeInvalidArgument, model.CodeOf(err))
+}
+
+func TestChoosePorts_TheFirstNodeGetsThePreferredPortWhenItIsFree(t *testing.T) {
+	dir := t.TempDir()
+	other, err := net.Listen("tcp", address(0))
+	require.NoError(t, err)
+	preferred := ports{HTTP: other.Addr().(*net.TCPAddr).Port}
+	taken, err := choosePorts(dir, 2, preferred)
+	require.NoError(t, err)
+	assert.NotEqual(t, preferred.HTTP, taken[0].HTTP)
+
+	require.NoError(t, other.Close())
+	free, err := choosePorts(dir, 2, preferred)
+	require.NoError(t, err)
+	assert.Equal(t, preferred.HTTP, free[0].HTTP)
+	assert.Equal(t, []int{taken[0].RPC, taken[1].RPC}, []int{free[0].RPC, free[1].RPC})
 }

@@ -2,7 +2,7 @@
 // mixed disk types, racks and hosts of their own, short heartbeats.
 //
 // It owns the processes it started and ends them all when it ends. Ports are kept with the data, so that a restart is
-// the same cluster.
+// the same cluster. Other commands stop and start single nodes through a socket in the data directory.
 //
 // Read dev.go.
 package dev

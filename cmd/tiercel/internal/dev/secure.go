@@ -79,7 +79,6 @@ func (s *secured) admitS3() error {
 // admit creates the user's admin token and adds it to the token file. The secret is written first, so that the next
 // start can finish an interrupted one.
 func (s *secured) admit() error {
-	const op = "start local cluster"
 	_, err := os.Stat(s.tokens)
 	known := err == nil
 	text, err := os.ReadFile(s.admin)
@@ -87,7 +86,7 @@ func (s *secured) admit() error {
 	case known && err == nil:
 		return nil
 	case known && errors.Is(err, os.ErrNotExist):
-		return model.Errorf(model.CodeConflict, op, "%s is gone, and %s knows no secret, only its hash: "+
+		return model.Errorf(model.CodeConflict, starting, "%s is gone, and %s knows no secret, only its hash: "+
 			"'tiercel token create --file %[2]s --name me --role admin' prints another one, to be written to %[1]s",
 			s.admin, s.tokens)
 	case errors.Is(err, os.ErrNotExist):
@@ -97,14 +96,14 @@ func (s *secured) admit() error {
 		}
 		text = []byte(secret + "\n")
 		if err := os.WriteFile(s.admin, text, 0o600); err != nil {
-			return model.Errorf(model.CodeUnavailable, op, "%s cannot be written: %w", s.admin, err)
+			return model.Errorf(model.CodeUnavailable, starting, "%s cannot be written: %w", s.admin, err)
 		}
 	case err != nil:
-		return model.Errorf(model.CodeUnavailable, op, "%s cannot be read: %w", s.admin, err)
+		return model.Errorf(model.CodeUnavailable, starting, "%s cannot be read: %w", s.admin, err)
 	}
 	hash, err := access.HashOf(strings.TrimSpace(string(text)))
 	if err != nil {
-		return model.Errorf(model.CodeInvalidArgument, op,
+		return model.Errorf(model.CodeInvalidArgument, starting,
 			"%s holds no token; remove it, and another one is made: %w", s.admin, err)
 	}
 	return tokens.Add(s.tokens, access.Entry{Name: "admin", Hash: hash, Role: model.RoleAdmin, Cluster: true})

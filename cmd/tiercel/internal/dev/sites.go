@@ -58,31 +58,15 @@ Two linked clusters are up; data and logs are in %s. At first, site 1 is the sou
   tiercel link ls --server $SITE1
   tiercel ls /models/ --server $SITE2
 
-Kill site 1 with kill -9, then: tiercel link promote %s --server $SITE2
+Crash each node of site 1: tiercel dev kill node-1 --data-dir %[1]s/site-1
+Then fail over: tiercel link promote %[5]s --server $SITE2
 Process ids of site 1: %s; of site 2: %s.
 Ctrl-C stops them all; the same command starts them again.`, opt.Dir, strings.Join(sites[0].urls(), ","),
 		strings.Join(sites[1].urls(), ","), environment, linkName, sites[0].pids(), sites[1].pids())
+	sites[0].serve(ctx)
+	sites[1].serve(ctx)
 	<-ctx.Done()
 	return nil
-}
-
-func (c *cluster) urls() (urls []string) {
-	scheme := "http://"
-	if c.secured != nil {
-		scheme = "https://"
-	}
-	for _, n := range c.nodes {
-		urls = append(urls, scheme+address(c.ports[n.number-1].HTTP))
-	}
-	return urls
-}
-
-func (c *cluster) pids() string {
-	var pids []string
-	for _, n := range c.nodes {
-		pids = append(pids, fmt.Sprint(n.cmd.Process.Pid))
-	}
-	return strings.Join(pids, " ")
 }
 
 // linkTo adds the link, unless the cluster has links from an earlier run.

@@ -176,8 +176,9 @@ func TestS3_TheLinesOfTheReadmeWorkOnANewNode(t *testing.T) {
 	require.NoError(t, err)
 	e := s3Endpoint{scheme: "http", address: fmt.Sprintf("127.0.0.1:%d", ports[0])}
 	startUnlicensed(t, t.TempDir(), "--s3", e.address)
-	const prepare = "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; mkdir my-model; echo 1 >my-model/a; echo 2 >w.bin\n"
+	const prepare = "unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY; mkdir my-model; echo 1 >my-model/a\n" +
+		"echo 2 >weights.bin\n"
 	succeeds(t, e.shell(t, procs.Timeout, prepare+strings.ReplaceAll(lines, "127.0.0.1:8890", e.address)))
 	require.Equal(t, "1\n", string(read(t, e.sdk(), "models", "my-model/a")))
-	require.Equal(t, "2\n", string(read(t, e.sdk(), "models", "w.bin")))
+	require.Equal(t, "2\n", string(read(t, e.sdk(), "models", "w")))
 }

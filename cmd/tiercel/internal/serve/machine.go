@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"os"
@@ -29,11 +30,12 @@ func host(cfg config.Server) string {
 	if id, err := os.ReadFile("/etc/machine-id"); err == nil && len(strings.TrimSpace(string(id))) > 0 {
 		return strings.TrimSpace(string(id))
 	}
-	name, err := os.Hostname()
-	if err != nil {
-		return "unknown"
-	}
-	return name
+	return hostname()
+}
+
+func hostname() string {
+	name, _ := os.Hostname() // empty after an error
+	return cmp.Or(name, "unknown")
 }
 
 // httpURL returns the URL for clients. If the node listens on all addresses, it uses the advertised host.

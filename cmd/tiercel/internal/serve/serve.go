@@ -234,6 +234,7 @@ func (s *serving) options() actors.Options {
 	opt.Worker = &messages.WorkerRow{
 		Address: s.node.Address(), DiskType: diskType(s.cfg), Dc: s.cfg.DC, Rack: s.cfg.Rack, Host: host(s.cfg),
 		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,
+		Name: cmp.Or(s.cfg.Name, s.cfg.Host, hostname()),
 	}
 	return opt
 }

@@ -5,9 +5,9 @@ import { Plan, started } from "./plan";
 
 type Worker = Schema<"Worker">;
 
-const drain = async ({ worker_id: id, host }: Worker): Promise<Question> => ({
-  title: `Drain ${host}`,
-  text: `The worker ${id} gets nothing new, and its copies move to other workers.`,
+const drain = async ({ worker_id: id, name = id }: Worker): Promise<Question> => ({
+  title: `Drain ${name}`,
+  text: `The worker ${name} gets nothing new, and its copies move to other workers.`,
   body: <Plan of={await call("post", "/cluster/workers/{id}/drain", { id, query: { dry_run: true } })} />,
   verb: "Start the drain",
   danger: true,
@@ -17,22 +17,22 @@ const drain = async ({ worker_id: id, host }: Worker): Promise<Question> => ({
 const stopDrain = ({ worker_id: id }: Worker) =>
   call("delete", "/cluster/workers/{id}/drain", { id }).then(() => "The drain is cancelled.");
 
-const promote = ({ worker_id, host }: Worker): Question => ({
-  title: `Make ${host} the master`,
-  text: `The master hands over to ${worker_id}. Writes wait until that is done.`,
+const promote = ({ worker_id, name = id }: Worker): Question => ({
+  title: `Make ${name} the master`,
+  text: `The master hands over to ${name}. Writes wait until that is done.`,
   verb: "Promote",
-  run: () => call("post", "/cluster/master/promote", { body: { worker_id } }).then(() => `${host} is the master.`),
+  run: () => call("post", "/cluster/master/promote", { body: { worker_id } }).then(() => `${name} is the master.`),
 });
 
-const remove = ({ worker_id: id, host }: Worker): Question => ({
-  title: `Remove ${host}`,
-  text: `The worker ${id} leaves the cluster for good.`,
+const remove = ({ worker_id: id, name = id }: Worker): Question => ({
+  title: `Remove ${name}`,
+  text: `The worker ${name} leaves the cluster for good.`,
   body: <Check name="force">Even if it has the only copy of some files. Those files are lost.</Check>,
   verb: "Remove",
   danger: true,
   async run(values) {
     await call("delete", "/cluster/workers/{id}", { id, query: { force: !!values("force") } });
-    return `${host} is removed.`;
+    return `${name} is removed.`;
   },
 });
 

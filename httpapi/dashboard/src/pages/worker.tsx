@@ -24,7 +24,10 @@ export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
 export function WorkerPage({ id }: { id: string }) {
   const polled = useGet("/cluster/workers/{id}", { id });
   return (
-    <Page title={`Worker ${id}`} actions={may.manage && polled.value && <WorkerActions worker={polled.value} />}>
+    <Page
+      title={`Worker ${polled.value?.name ?? id}`}
+      actions={may.manage && polled.value && <WorkerActions worker={polled.value} />}
+    >
       <Loaded of={polled}>
         {(w) => (
           <>
@@ -32,6 +35,7 @@ export function WorkerPage({ id }: { id: string }) {
             <Card title="Details" actions={<WorkerState worker={w} />}>
               <Facts
                 of={{
+                  ID: w.worker_id,
                   Datacenter: w.dc,
                   Rack: w.rack,
                   Host: w.host,

@@ -4,7 +4,7 @@ import { may } from "../api/session";
 import type { Schema } from "../api/types";
 import { count, diskName, millis, percent, plural, words } from "../format";
 import { href, param } from "../route";
-import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf } from "../ui";
+import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf, workerName } from "../ui";
 import { WorkerActions } from "./worker-actions";
 import { healthOf, WorkerPage, WorkerState } from "./worker";
 
@@ -21,7 +21,7 @@ export const Workers = () => (param("id") ? <WorkerPage id={param("id")} /> : <A
 function AllWorkers() {
   const [filter, setFilter] = useState("");
   const matches = (w: Worker) =>
-    [w.worker_id, rackOf(w), w.host, w.address, words(stateOf(w)), w.role, w.disk_type]
+    [w.worker_id, w.name, rackOf(w), w.host, w.address, words(stateOf(w)), w.role, w.disk_type]
       .join(" ")
       .toLowerCase()
       .includes(filter.toLowerCase());
@@ -45,10 +45,10 @@ function AllWorkers() {
                   group={rackOf}
                   columns={[
                     [
-                      "Host and worker",
+                      "Worker",
                       (w) => (
                         <Noted note={<span class="id">{w.worker_id}</span>}>
-                          <a href={href("workers", { id: w.worker_id })}>{w.host}</a>
+                          <a href={href("workers", { id: w.worker_id })}>{workerName(w)}</a>
                         </Noted>
                       ),
                     ],
@@ -90,7 +90,7 @@ function Racks({ workers }: { workers: Worker[] }) {
                 class={toneOf(stateOf(w))}
                 tabIndex={-1}
                 href={href("workers", { id: w.worker_id })}
-                title={`${w.host}: ${words(stateOf(w))}`}
+                title={`${workerName(w)}: ${words(stateOf(w))}`}
               />
             ))}
           </div>

@@ -1,4 +1,4 @@
-// People know a worker by its host, and the API names it by its id.
+// People know a worker by its name, and links use its id.
 import { signal } from "@preact/signals";
 import { call } from "../api/client";
 import { usePoll } from "../api/poll";
@@ -6,15 +6,15 @@ import { may } from "../api/session";
 import { capital } from "../format";
 import { href } from "../route";
 
-const hosts = signal(new Map<string, string>());
+const names = signal(new Map<string, string>());
 
-/** Keeps the names current. A host names its worker if it has only one, and is not itself an id. */
+export const workerName = (w: { worker_id: string; name?: string }) => w.name ?? w.worker_id;
+
+/** Keeps the names current. */
 export function useWorkerNames() {
   async function load() {
     const workers = may.watch ? (await call("get", "/cluster/workers")).workers : [];
-    const byHost = Map.groupBy(workers, ({ host }) => host);
-    const named = workers.filter(({ host }) => byHost.get(host)?.length === 1 && !/[0-9a-f]{12}/.test(host));
-    hosts.value = new Map(named.map((w) => [w.worker_id, w.host]));
+    names.value = new Map(workers.map((w) => [w.worker_id, w.name ?? ""]));
   }
   usePoll("names", load, 60_000);
 }
@@ -22,10 +22,10 @@ export function useWorkerNames() {
 export function WorkerLink({ id }: { id?: string }) {
   if (!id) return <>–</>;
   if (!may.watch) return <span class="id">{id}</span>;
-  const host = hosts.value.get(id);
+  const name = names.value.get(id);
   return (
-    <a class={host ? "worker" : "worker id"} title={id} href={href("workers", { id })}>
-      {host || id}
+    <a class={name ? "worker" : "worker id"} title={id} href={href("workers", { id })}>
+      {name || id}
     </a>
   );
 }

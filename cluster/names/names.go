@@ -1,0 +1,88 @@
+package names
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+var (
+	// ID matches a node id in a text.
+	ID       = regexp.MustCompile(`\bn-[0-9a-f]{16}\b`)
+	syntax   = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+	reserved = regexp.MustCompile(`^(n-[0-9a-f]{16}|[0-9a-f]{32})$`) // a node id, or a machine id
+)
+
+// Valid reports whether a node can have this name.
+func Valid(name string) bool { return syntax.MatchString(name) && !reserved.MatchString(name) }
+
+// Table has the names of a cluster's nodes. It is immutable, and its zero value is empty.
+type Table struct {
+	names map[string]string   // by id; the id itself for a node without a valid name
+	ids   map[string][]string // by the words that select them
+}
+
+// Of returns the table of these workers. nodes has the node id of each row.
+func Of(nodes []string, rows []*messages.WorkerRow) Table {
+	t := Table{names: map[string]string{}, ids: map[string][]string{}}
+	for _, left := range []bool{false, true} { // members have priority
+		claims := map[string][]string{}
+		for i, row := range rows {
+			if (row.State == messages.WorkerState_LEFT) != left {
+				continue
+			}
+			for _, word := range wordsFor(nodes[i], row) {
+				claims[word] = append(claims[word], nodes[i])
+			}
+		}
+		for i, row := range rows {
+			for _, word := range wordsFor(nodes[i], row) {
+				if t.ids[word] == nil {
+					t.ids[word] = claims[word]
+				}
+			}
+		}
+	}
+	for i, id := range nodes {
+		words := wordsFor(id, rows[i])
+		t.names[id] = words[slices.IndexFunc(words, func(word string) bool {
+			return word == id || slices.Equal(t.ids[word], []string{id})
+		})]
+	}
+	return t
+}
+
+// wordsFor returns the words that may select a node, the most readable first. The last one is its id.
+func wordsFor(id string, row *messages.WorkerRow) []string {
+	for _, name := range []string{row.Name, row.Host} {
+		if digits := strings.TrimPrefix(id, "n-"); Valid(name) {
+			return []string{name, name + "@" + digits[:min(4, len(digits))], name + "@" + digits, id}
+		}
+	}
+	return []string{id}
+}
+
+// Name returns the name of a node, or "" if the table does not have it.
+func (t Table) Name(id string) string { return t.names[id] }
+
+// Resolve returns the id of the node that a word selects. It returns an unknown word unchanged, and an error if several
+// nodes share the name.
+func (t Table) Resolve(word string) (string, error) {
+	const maxListed = 16
+	ids := t.ids[word]
+	switch len(ids) {
+	case 0:
+		return word, nil
+	case 1:
+		return ids[0], nil
+	}
+	var choices []string
+	for _, id := range ids[:min(len(ids), maxListed)] {
+		choices = append(choices, t.names[id])
+	}
+	return "", model.Errorf(model.CodeInvalidArgument, "find worker",
+		"%d workers are named %s; use one of these names: %s", len(ids), word, strings.Join(choices, ", "))
+}
