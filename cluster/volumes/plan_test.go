@@ -247,7 +247,7 @@ func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 	}
 	in.Workers[1].Suspect = "its link broke"
 	_, actions, short := volumes.Plan(in)
-	assert.Contains(t, short[model.TierCritical], "needs 2")
+	assert.Contains(t, short[model.TierCritical], "needs workers on 2 separate hosts")
 	for _, a := range actions {
 		assert.NotEqual(t, model.TierCritical, a.Tier)
 	}

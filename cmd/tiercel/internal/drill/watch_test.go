@@ -32,9 +32,10 @@ func TestWatch_ANodeTellsOfTheOthersAlsoWithoutAQuorum(t *testing.T) {
 	var list api.WorkerList
 	require.NoError(t, f.Soon(last, "/cluster/workers", &list))
 	isSecond := func(w api.Worker) bool { return w.Address == second.RPC }
-	secondID := list.Workers[slices.IndexFunc(list.Workers, isSecond)].WorkerID
+	secondName := list.Workers[slices.IndexFunc(list.Workers, isSecond)].Name
+	require.Equal(t, "host-2", secondName)
 	f.must("certs", "node", "node-2", "--dir", f.certs, "--names", "127.0.0.1", "--days", "3", "--replace")
-	f.awaitWarning(last, "certificate_expiring", secondID)
+	f.awaitWarning(last, "certificate_expiring", secondName)
 
 	var before, after api.EventList
 	var history api.History
@@ -45,7 +46,7 @@ func TestWatch_ANodeTellsOfTheOthersAlsoWithoutAQuorum(t *testing.T) {
 	}))
 	first.Kill()
 	second.Kill()
-	f.awaitWarning(last, "no_master", secondID)
+	f.awaitWarning(last, "no_master", secondName)
 	require.NoError(t, f.Soon(last, "/cluster/events?after=0&limit=3", &after))
 	assert.True(t, after.Unchecked)
 	assert.Equal(t, before.Events[:3], after.Events)

@@ -85,7 +85,9 @@ function stateOf({ state, blockers, quarantined }: Job): string {
   return state === "done" && quarantined.length ? "incomplete" : state;
 }
 
-const noteOf = (job: Job) => (active(job) && job.blockers[0]) || (job.cause.includes(job.subject) ? "" : job.subject);
+const workerOf = (job: Job) => job.subject_name ?? job.subject;
+const noteOf = (job: Job) =>
+  (active(job) && job.blockers[0]) || (job.cause.includes(workerOf(job)) ? "" : workerOf(job));
 
 function Progress({ job: { progress, state } }: { job: Job }) {
   if (state === "done") return bytes(progress.done_bytes);
@@ -101,7 +103,7 @@ export const Jobs = () => (param("id") ? <JobPage id={param("id")} /> : <AllJobs
 function AllJobs() {
   const [filter, setFilter] = useState("");
   const matches = (job: Job) =>
-    [job.kind, job.state, stateOf(job), job.subject].join(" ").includes(filter.toLowerCase());
+    [job.kind, job.state, stateOf(job), workerOf(job)].join(" ").includes(filter.toLowerCase());
   return (
     <Page
       title="Jobs"

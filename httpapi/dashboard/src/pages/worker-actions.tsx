@@ -17,7 +17,7 @@ const drain = async ({ worker_id: id, name = id }: Worker): Promise<Question> =>
 const stopDrain = ({ worker_id: id }: Worker) =>
   call("delete", "/cluster/workers/{id}/drain", { id }).then(() => "The drain is cancelled.");
 
-const promote = ({ worker_id, name = id }: Worker): Question => ({
+const promote = ({ worker_id, name = worker_id }: Worker): Question => ({
   title: `Make ${name} the master`,
   text: `The master hands over to ${name}. Writes wait until that is done.`,
   verb: "Promote",

@@ -1,5 +1,5 @@
 // People know a worker by its name, and links use its id.
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { call } from "../api/client";
 import { usePoll } from "../api/poll";
 import { may } from "../api/session";
@@ -7,6 +7,7 @@ import { capital } from "../format";
 import { href } from "../route";
 
 const names = signal(new Map<string, string>());
+const ids = computed(() => new Map([...names.value].map(([id, name]) => [name, id])));
 
 export const workerName = (w: { worker_id: string; name?: string }) => w.name ?? w.worker_id;
 
@@ -30,9 +31,12 @@ export function WorkerLink({ id }: { id?: string }) {
   );
 }
 
-/** Shows a text of the node, with a link for each worker in it. Quoted commands keep their ids. */
+/** Shows a text of the node, with a link for each worker in it, except in quoted commands. */
 export function Prose({ text = "" }: { text?: string }) {
-  const parts = capital(text).split(/('tiercel [^']*'|\bn-[0-9a-f]{16}\b)/);
-  const marked = (part: string) => (part.startsWith("'") ? <code>{part.slice(1, -1)}</code> : <WorkerLink id={part} />);
-  return <p>{parts.map((part, i) => (i % 2 ? marked(part) : part))}</p>;
+  const marked = (part: string, i: number) => {
+    if (part.startsWith("'tiercel ")) return <code>{part.slice(1, -1)}</code>;
+    const id = /^n-[0-9a-f]{16}$/.test(part) ? part : part && ids.value.get(part);
+    return id ? <WorkerLink id={id} /> : i === 1 ? capital(part) : part;
+  };
+  return <p>{text.split(/('tiercel [^']*'|\w(?:[\w.@-]*\w)?)/).map(marked)}</p>;
 }
