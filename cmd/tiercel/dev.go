@@ -75,17 +75,17 @@ tenant from the first to the second (see 'tiercel link --help').`,
 	return cmd
 }
 
-func (a *app) devNodeCommand(verb, short string) *command {
+func (a *app) devNodeCommand(action, short string) *command {
 	cmd := &command{
-		Use:     verb + " NODE",
+		Use:     action + " NODE",
 		Short:   short,
 		Long:    short + ". The node keeps its data.\nWith --sites 2, --data-dir is DIR/site-1 or DIR/site-2.",
-		Example: "  tiercel dev " + verb + " node-2",
+		Example: "  tiercel dev " + action + " node-2",
 		Args:    wantArgs(1, 1, "one NODE"),
 	}
 	dir := cmd.Flags().String("data-dir", "./tiercel-dev", "`DIR` of the running cluster")
 	cmd.RunE = func(c *command, args []string) error {
-		result, err := dev.Control(c.Context(), *dir, verb, args[0])
+		result, err := dev.Control(c.Context(), *dir, action, args[0])
 		if err == nil {
 			_, err = fmt.Fprintln(a.stdout, result)
 		}

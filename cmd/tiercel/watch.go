@@ -67,8 +67,8 @@ func (a *app) followJobs(c *command, r *remote, w *watch, id string) error {
 			}
 		}
 		if len(open)+len(ended) == 0 && first {
-			a.printError(fmt.Sprintf("no job is running; waiting for the next one (Ctrl-C to stop). "+
-				"'tiercel jobs --all' lists %s", counted(len(old), "finished job")))
+			a.printError("no job is running; waiting for the next one (Ctrl-C to stop). " +
+				"'tiercel jobs --all' lists finished jobs")
 		}
 		if len(open) == 0 && len(shown.lastPrinted) > 0 {
 			shown.finish()

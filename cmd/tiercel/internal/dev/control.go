@@ -15,8 +15,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// The control protocol has one request for each connection: "VERB NAME\n". The response is a sentence, with the prefix
-// failed after an error.
+// The control protocol has one request for each connection: the action, then the quoted name. The response is a
+// sentence, with this prefix after an error.
 const failed = "error: "
 
 // startWithin limits how long "start" waits. A node is not ready without a quorum, which may need another "start".
@@ -25,18 +25,18 @@ const startWithin = 10 * time.Second
 func socket(dir string) string { return filepath.Join(dir, "control.sock") }
 
 // Control tells the cluster that runs in dir to "start", "stop" or "kill" a node, and returns the result in words.
-func Control(ctx context.Context, dir, verb, name string) (string, error) {
+func Control(ctx context.Context, dir, action, name string) (string, error) {
 	conn, err := net.Dial("unix", socket(dir))
 	if err != nil {
-		return "", model.Errorf(model.CodeUnavailable, verb+" "+name, "no 'tiercel dev' is running in %s; "+
+		return "", model.Errorf(model.CodeUnavailable, action+" "+name, "no 'tiercel dev' is running in %s; "+
 			"pass its --data-dir, or DIR/site-1 or DIR/site-2 for --sites 2 (%w)", dir, err)
 	}
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	fmt.Fprintf(conn, "%s %q\n", verb, name)
+	fmt.Fprintf(conn, "%s %q\n", action, name)
 	response, err := io.ReadAll(conn)
 	if reason, ok := strings.CutPrefix(string(response), failed); ok {
-		return "", model.Errorf(model.CodeInvalidArgument, verb+" "+name, "%s", reason)
+		return "", model.Errorf(model.CodeInvalidArgument, action+" "+name, "%s", reason)
 	}
 	return string(response), err
 }
@@ -48,23 +48,23 @@ func (c *cluster) serveControl(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		var verb, name string
+		var action, name string
 		_ = conn.SetReadDeadline(time.Now().Add(startWithin)) // it fails only on a closed connection
-		if _, err := fmt.Fscanf(io.LimitReader(conn, 1024), "%s %q\n", &verb, &name); err == nil {
-			fmt.Fprint(conn, c.apply(ctx, verb, name))
+		if _, err := fmt.Fscanf(io.LimitReader(conn, 1024), "%s %q\n", &action, &name); err == nil {
+			fmt.Fprint(conn, c.apply(ctx, action, name))
 		}
 		_ = conn.Close()
 	}
 }
 
-func (c *cluster) apply(ctx context.Context, verb, name string) string {
+func (c *cluster) apply(ctx context.Context, action, name string) string {
 	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })
 	switch {
 	case i < 0:
 		return fmt.Sprintf(failed+"there is no such node; the nodes are node-1 to %s", nodeName(len(c.nodes)-1))
-	case verb == "kill":
+	case action == "kill":
 		halt(syscall.SIGKILL, c.nodes[i])
-	case verb == "stop":
+	case action == "stop":
 		halt(syscall.SIGTERM, c.nodes[i])
 	case c.nodes[i].running():
 		return name + " is already running"

@@ -26,7 +26,7 @@ var expected = map[string]string{
 	"bin/tiercel dev kill":      `node-3 is down`,
 	"bin/tiercel dev start":     `node-3 is ready`,
 	"bin/tiercel workers":       `(?m)^node-3 `,
-	"bin/tiercel jobs --watch":  `: (running|done)|finished job`,
+	"bin/tiercel jobs --watch":  `: (running|done)|no job is running`,
 	"bin/tiercel events":        `node-3 joined`,
 	"bin/tiercel explain":       `^/models/weights.bin is on node-`,
 	"bin/tiercel ls -l":         `(?s)^TIER .*/models/my-model/`,
