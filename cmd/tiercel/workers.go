@@ -51,6 +51,7 @@ json has them, too, with the state left.`,
 			return a.orJSON(r, err)
 		}
 		shown := workersOf(list.Workers)
+		slices.SortStableFunc(shown, func(a, b worker) int { return cmp.Compare(a.Name, b.Name) })
 		if !all {
 			shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
 		}

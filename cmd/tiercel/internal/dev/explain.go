@@ -37,7 +37,7 @@ To use any node that is up: --server %[10]s
 The nodes and their process ids: %[11]s.
 Ctrl-C stops them all; the same command starts them again.`,
 		len(urls), c.opt.Dir, c.url(first.HTTP), environment, curl, s3, c.url(first.S3), more,
-		nodeName(c.opt.Nodes-1), strings.Join(urls, ","), c.pids())
+		nodeName(min(1, c.opt.Nodes-1)), strings.Join(urls, ","), c.pids())
 }
 
 func (c *cluster) url(port int) string {
