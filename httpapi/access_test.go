@@ -47,7 +47,8 @@ var allowed = map[string]string{
 	"POST /api/v1/storage/batch/stat": "rwaRWA", "GET /batch.proto": "rwaRWA",
 	"POST /api/v1/storage/batch": "waWA", "POST /api/v1/storage/batch/read": "rwaRWA",
 	"GET /api/v1/storage/cluster/placement/explain": "rwaRWA", "GET /api/v1/storage/tiers": "rwaRWA",
-	"GET /api/v1/storage/quotas": "rwaRWA",
+	"GET /api/v1/storage/tiers/{id}/config": "rwaRWA",
+	"GET /api/v1/storage/quotas":            "rwaRWA",
 
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
 	"GET /api/v1/storage/whoami": "rwaRWA",

@@ -14,7 +14,6 @@ const storeID, twinA, twinB = "n-0123456789abcdef", "n-aaaa456789abcdef", "n-bbb
 
 func TestNames_AreAcceptedWhereverAWorkerIsNamed(t *testing.T) {
 	w := inMemory(t, Config{})
-	w.gw.named = map[string]string{"n-2": "store-2", twinA: "twin", twinB: "twin"}
 	for _, c := range []struct{ method, path, body string }{
 		{"GET", "/workers/WORKER", ""},
 		{"DELETE", "/workers/WORKER?force=true", ""},
@@ -27,7 +26,10 @@ func TestNames_AreAcceptedWhereverAWorkerIsNamed(t *testing.T) {
 			fill := strings.NewReplacer("WORKER", worker).Replace
 			return w.do(c.method, clusterURL+fill(c.path), strings.NewReader(fill(c.body)))
 		}
-		assert.Equal(t, ask("n-2").status, ask("store-2").status, c.path)
+		w.gw.named = nil
+		byID := ask("n-2").status
+		w.gw.named = map[string]string{"n-2": "store-2", twinA: "twin", twinB: "twin"}
+		assert.Equal(t, byID, ask("store-2").status, c.path)
 		assert.Contains(t, wantError(t, ask("twin"), 400, "invalid_argument").Error.Message, "twin@aaaa", c.path)
 	}
 }

@@ -137,8 +137,8 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/versions": "it sets CheckedOnly", "/uploads": "it sets CheckedOnly", "/uploads/{id}": "it sets CheckedOnly",
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 	}
-	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "{id}", "4",
-		"/explain", "/explain?path=/a")
+	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "tiers/{id}", "tiers/1",
+		"{id}", "4", "/explain", "/explain?path=/a")
 	for _, d := range storageRoutes() {
 		path, _, _ := strings.Cut(d.path, "?")
 		// Links are not read through the Gateway. Their reads set CheckedOnly.

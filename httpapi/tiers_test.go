@@ -230,7 +230,7 @@ func TestConfig_EveryWayToAskWrongly(t *testing.T) {
 		}},
 		{"12", `{"rebalance":{"spread":{"x":1}}}`, 400, []string{"not an object"}},
 		{"12", `nonsense`, 400, []string{"one JSON object"}},
-		{"12", `{} {}`, 400, []string{"goes on after"}},
+		{"12", `{} {}`, 400, []string{"has data after"}},
 	} {
 		w := inMemory(t, Config{})
 		var headers []string

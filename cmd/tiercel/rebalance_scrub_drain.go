@@ -106,8 +106,8 @@ take new content again; moved copies do not move back.`,
 			return a.orJSON(r, err)
 		}
 		drained, _ := r.conn.Worker(c.Context(), args[0]) // only for its id
-		return a.printResult(r.output, map[string]any{"worker_id": cmp.Or(drained.WorkerID, args[0]), "draining": false},
-			"%s takes new content again\n", args[0])
+		result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, args[0]), "draining": false}
+		return a.printResult(r.output, result, "%s takes new content again\n", args[0])
 	})
 	w.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would move, and what is in the way")

@@ -23,7 +23,7 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 	if r.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
 		return r, err
 	}
-	r.path = c.Params["path"]
+	r.path, r.from = c.Params["path"], c.Params["from"]
 	tier, known := model.ParseTier(c.Params["tier"])
 	switch r.tier = tier; {
 	case known:
@@ -44,14 +44,19 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 				int64(model.MaxContentBytes), parse.Clip(size))
 		}
 	}
-	r.from, err = resolve(c, c.Params["from"])
-	return r, err
+	if len(r.from) > maxWorkerBytes {
+		return r, parse.BadQuery("the worker %q does not exist; /cluster/workers lists them", parse.Clip(r.from))
+	}
+	return r, nil
 }
 
 // ExplainPlacement answers GET /cluster/placement/explain?path=&size=&tier=&from=.
 func ExplainPlacement(c *request.Call) error {
 	req, err := readExplain(c)
 	if err != nil {
+		return err
+	}
+	if req.from, err = resolve(c, req.from); err != nil {
 		return err
 	}
 	status, err := askMaster(c, c.Env.Gateway.Cluster)

@@ -112,7 +112,7 @@ func ListWorkers(c *request.Call) error {
 func workerID(c *request.Call) (string, error) {
 	text, _ := c.HTTP.UserValue("id").(string)
 	word, err := url.PathUnescape(text)
-	if err != nil || word == "" {
+	if err != nil || word == "" || len(word) > maxWorkerBytes {
 		return "", parse.BadTarget("the worker %q is not valid; /cluster/workers lists them", parse.Clip(text))
 	}
 	return resolve(c, word)
@@ -120,15 +120,14 @@ func workerID(c *request.Call) (string, error) {
 
 // resolve returns the id for a worker's name or id. It never uses cached names: a name may have moved to another node.
 func resolve(c *request.Call, word string) (string, error) {
-	if len(word) > maxWorkerBytes {
-		return "", parse.BadTarget("the worker %q does not exist; /cluster/workers lists them", parse.Clip(word))
-	}
 	if names.ID.FindString(word) == word { // also if it is empty
 		return word, nil
 	}
 	reply, err := askMaster(c, c.Env.Gateway.Cluster)
 	if err != nil {
-		return "", err
+		if reply, err = lastKnown(c, err); err != nil {
+			return "", err
+		}
 	}
 	return c.Env.LearnNames(reply).Resolve(word)
 }
@@ -203,7 +202,7 @@ func Promote(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	if id == "" {
+	if id == "" || len(id) > maxWorkerBytes {
 		return parse.BadJSON("the field \"worker_id\" must name a worker; /cluster/workers lists them")
 	}
 	if id, err = resolve(c, id); err != nil {

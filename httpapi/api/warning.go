@@ -7,7 +7,7 @@ type Warning struct {
 	Code     string `json:"code"`             // stable, for programs; docs/operations/warnings.md lists them
 	Severity string `json:"severity"`         // info, warning, critical
 	Text     string `json:"text" names:""`    // what is wrong and what to do
-	Command  string `json:"command" names:""` // helps, or shows more; words in capitals are to be filled in; empty: none
+	Command  string `json:"command" names:""` // helps, or shows more; capitals are placeholders; empty: none
 }
 
 // UnmarshalJSON also reads the plain text that servers before cluster version 4 send.
