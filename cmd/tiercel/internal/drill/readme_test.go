@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,7 +54,8 @@ func TestReadme_ItsCommandsWorkAsWritten(t *testing.T) {
 	for start := range expected {
 		require.Contains(t, string(text), "\n"+start)
 	}
-	r := reader{t, t.TempDir(), append(os.Environ(), "PYTHONPATH="+root+"/clients/python")}
+	env := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") })
+	r := reader{t, t.TempDir(), append(env, "PYTHONPATH="+root+"/clients/python")}
 	// The program is built already, and CI runs the tests by itself.
 	makefile := "include " + root + "/Makefile\nbuild: ;\nlint: ;\ntest: ;\n"
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "Makefile"), []byte(makefile), 0o644))
