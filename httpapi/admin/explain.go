@@ -44,7 +44,7 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 				int64(model.MaxContentBytes), parse.Clip(size))
 		}
 	}
-	if len(r.from) > 128 {
+	if len(r.from) > maxWorkerBytes {
 		return r, parse.BadQuery("the worker %q does not exist; /cluster/workers lists them", parse.Clip(r.from))
 	}
 	return r, nil
@@ -54,6 +54,9 @@ func readExplain(c *request.Call) (r explainRequest, err error) {
 func ExplainPlacement(c *request.Call) error {
 	req, err := readExplain(c)
 	if err != nil {
+		return err
+	}
+	if req.from, err = resolve(c, req.from); err != nil {
 		return err
 	}
 	status, err := askMaster(c, c.Env.Gateway.Cluster)

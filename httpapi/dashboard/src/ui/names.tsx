@@ -1,20 +1,21 @@
-// People know a worker by its host, and the API names it by its id.
-import { signal } from "@preact/signals";
+// People know a worker by its name, and links use its id.
+import { computed, signal } from "@preact/signals";
 import { call } from "../api/client";
 import { usePoll } from "../api/poll";
 import { may } from "../api/session";
 import { capital } from "../format";
 import { href } from "../route";
 
-const hosts = signal(new Map<string, string>());
+const names = signal(new Map<string, string>());
+const ids = computed(() => new Map([...names.value].map(([id, name]) => [name, id])));
 
-/** Keeps the names current. A host names its worker if it has only one, and is not itself an id. */
+export const workerName = (w: { worker_id: string; name?: string }) => w.name ?? w.worker_id;
+
+/** Keeps the names current. */
 export function useWorkerNames() {
   async function load() {
     const workers = may.watch ? (await call("get", "/cluster/workers")).workers : [];
-    const byHost = Map.groupBy(workers, ({ host }) => host);
-    const named = workers.filter(({ host }) => byHost.get(host)?.length === 1 && !/[0-9a-f]{12}/.test(host));
-    hosts.value = new Map(named.map((w) => [w.worker_id, w.host]));
+    names.value = new Map(workers.map((w) => [w.worker_id, w.name ?? ""]));
   }
   usePoll("names", load, 60_000);
 }
@@ -22,17 +23,20 @@ export function useWorkerNames() {
 export function WorkerLink({ id }: { id?: string }) {
   if (!id) return <>–</>;
   if (!may.watch) return <span class="id">{id}</span>;
-  const host = hosts.value.get(id);
+  const name = names.value.get(id);
   return (
-    <a class={host ? "worker" : "worker id"} title={id} href={href("workers", { id })}>
-      {host || id}
+    <a class={name ? "worker" : "worker id"} title={id} href={href("workers", { id })}>
+      {name || id}
     </a>
   );
 }
 
-/** Shows a text of the node, with a link for each worker in it. Quoted commands keep their ids. */
+/** Shows a text of the node, with a link for each worker in it, except in quoted commands. */
 export function Prose({ text = "" }: { text?: string }) {
-  const parts = capital(text).split(/('tiercel [^']*'|\bn-[0-9a-f]{16}\b)/);
-  const marked = (part: string) => (part.startsWith("'") ? <code>{part.slice(1, -1)}</code> : <WorkerLink id={part} />);
-  return <p>{parts.map((part, i) => (i % 2 ? marked(part) : part))}</p>;
+  const marked = (part: string, i: number) => {
+    if (part.startsWith("'tiercel ")) return <code>{part.slice(1, -1)}</code>;
+    const id = /^n-[0-9a-f]{16}$/.test(part) ? part : part && ids.value.get(part);
+    return id ? <WorkerLink id={id} /> : i === 1 ? capital(part) : part;
+  };
+  return <p>{text.split(/('tiercel [^']*'|\w(?:[\w.@-]*\w)?)/).map(marked)}</p>;
 }
