@@ -8360,7 +8360,8 @@ type WorkerInfo struct {
 	Volumes             []*VolumeRow           `protobuf:"bytes,12,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	VolumeCount         uint64                 `protobuf:"varint,13,opt,name=volume_count,json=volumeCount,proto3" json:"volume_count,omitempty"`
 	LagBytes            uint64                 `protobuf:"varint,14,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
-	LagMs               int64                  `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // of its follower copies
+	LagMs               int64                  `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                                         // of its follower copies
+	SilentSinceUnixMs   int64                  `protobuf:"varint,30,opt,name=silent_since_unix_ms,json=silentSinceUnixMs,proto3" json:"silent_since_unix_ms,omitempty"` // set by the gateway if the worker's capacity reports are overdue
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -8482,6 +8483,13 @@ func (x *WorkerInfo) GetLagBytes() uint64 {
 func (x *WorkerInfo) GetLagMs() int64 {
 	if x != nil {
 		return x.LagMs
+	}
+	return 0
+}
+
+func (x *WorkerInfo) GetSilentSinceUnixMs() int64 {
+	if x != nil {
+		return x.SilentSinceUnixMs
 	}
 	return 0
 }
@@ -14855,7 +14863,8 @@ type DescribeVolumesReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Unchecked     bool                   `protobuf:"varint,4,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
-	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"` // as in StatReply
+	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`     // as in StatReply
+	Silent        []string               `protobuf:"bytes,6,rep,name=silent,proto3" json:"silent,omitempty"` // set by the gateway: workers whose capacity reports are overdue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14921,6 +14930,13 @@ func (x *DescribeVolumesReply) GetUnchecked() bool {
 func (x *DescribeVolumesReply) GetAway() []string {
 	if x != nil {
 		return x.Away
+	}
+	return nil
+}
+
+func (x *DescribeVolumesReply) GetSilent() []string {
+	if x != nil {
+		return x.Silent
 	}
 	return nil
 }
@@ -15097,6 +15113,7 @@ type AffectedFile struct {
 	State         ContentState           `protobuf:"varint,5,opt,name=state,proto3,enum=tiercel.v1.ContentState" json:"state,omitempty"` // of the worst piece
 	Volumes       []uint64               `protobuf:"varint,6,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                   // that hold such pieces, by id
 	Old           bool                   `protobuf:"varint,7,opt,name=old,proto3" json:"old,omitempty"`                                  // an old version, not the current file
+	Tier          uint32                 `protobuf:"varint,8,opt,name=tier,proto3" json:"tier,omitempty"`                                // 0 from a master that runs an older program
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15178,6 +15195,13 @@ func (x *AffectedFile) GetOld() bool {
 		return x.Old
 	}
 	return false
+}
+
+func (x *AffectedFile) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
 }
 
 // What the licence currently allows.
@@ -16352,7 +16376,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
 	"\aworkers\x18\x03 \x03(\v2\x16.tiercel.v1.WorkerInfoR\aworkers\x12\x1c\n" +
-	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\xd8\x03\n" +
+	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\x89\x04\n" +
 	"\n" +
 	"WorkerInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
@@ -16368,7 +16392,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\avolumes\x18\f \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12!\n" +
 	"\fvolume_count\x18\r \x01(\x04R\vvolumeCount\x12\x1b\n" +
 	"\tlag_bytes\x18\x0e \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMsJ\x04\b\n" +
+	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMs\x12/\n" +
+	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMsJ\x04\b\n" +
 	"\x10\vJ\x04\b\v\x10\f\"j\n" +
 	"\x0eDescribeMaster\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:,\x92\xf4\x18(\x12\x13DescribeMasterReply\x1a\x0fdescribe master(\x02\"\xd9\x02\n" +
@@ -16886,13 +16911,14 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\rListPinsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
-	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pins\"\xce\x01\n" +
+	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pins\"\xe6\x01\n" +
 	"\x14DescribeVolumesReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12/\n" +
 	"\avolumes\x18\x03 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x04 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\"\x92\x01\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\x12\x16\n" +
+	"\x06silent\x18\x06 \x03(\tR\x06silent\"\x92\x01\n" +
 	"\fFindAffected\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
@@ -16905,7 +16931,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05files\x18\x03 \x03(\v2\x18.tiercel.v1.AffectedFileR\x05files\x12\x12\n" +
 	"\x04next\x18\x04 \x01(\tR\x04next\x12\x16\n" +
 	"\x06within\x18\x05 \x01(\bR\x06within\x12\x1c\n" +
-	"\tunchecked\x18\x06 \x01(\bR\tunchecked\"\xcf\x01\n" +
+	"\tunchecked\x18\x06 \x01(\bR\tunchecked\"\xe3\x01\n" +
 	"\fAffectedFile\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
@@ -16914,7 +16940,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\x12.\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x18.tiercel.v1.ContentStateR\x05state\x12\x18\n" +
 	"\avolumes\x18\x06 \x03(\x04R\avolumes\x12\x10\n" +
-	"\x03old\x18\a \x01(\bR\x03old\"\x95\x02\n" +
+	"\x03old\x18\a \x01(\bR\x03old\x12\x12\n" +
+	"\x04tier\x18\b \x01(\rR\x04tier\"\x95\x02\n" +
 	"\vLicenseInfo\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x120\n" +

@@ -126,7 +126,8 @@ func (h *holders) of(volume uint64) held {
 }
 
 // How long a reader waits for one member. In the first round it soon tries the next member. Members that are away get a
-// short try after the others, because they may have just come back. The last round is patient.
+// short try after the others, because they may have just come back. The last round is patient,
+// unless the only copy is on a worker that is down.
 const (
 	firstTimeout = time.Second
 	awayTimeout  = 200 * time.Millisecond
@@ -146,38 +147,25 @@ func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to ui
 	if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || known.hasLost(e) || ctx.Err() != nil {
 		return out, err
 	}
-	now, there, askErr := c.refreshReplicas(ctx, e.Volume)
+	r, askErr := c.describeVolume(ctx, e.Volume)
 	switch {
-	case askErr != nil || there && slices.Equal(now.replicas, known.replicas) && !now.hasLost(e):
+	case askErr != nil || len(r.Volumes) == 0 && r.Unchecked: // this node's catalog may be behind
 		return dst, err
-	case !there:
+	case len(r.Volumes) == 0:
+		c.holders.forget(e.Volume)
 		return dst, model.Errorf(model.CodeNotFound, "read",
 			"volume %d was given up; what it held is elsewhere", e.Volume)
 	}
-	return c.readReplicas(ctx, now, e, from, to, dst)
+	c.holders.learn(r.Volumes, r.Away)
+	if now := c.holders.of(e.Volume); !slices.Equal(now.replicas, known.replicas) || now.hasLost(e) {
+		return c.readReplicas(ctx, now, e, from, to, dst)
+	}
+	return dst, stranded(err, r.Volumes[0], r.Silent)
 }
 
 // hasLost reports whether the catalog says that an extent is lost.
 func (h held) hasLost(e *messages.Extent) bool {
 	return catalog.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: h.checkLost}, e) == catalog.ExtentLost
-}
-
-// refreshReplicas reads a volume's row again. there is false if the volume was dropped.
-func (c *Client) refreshReplicas(ctx context.Context, volume uint64) (now held, there bool, err error) {
-	r, err := consult[*messages.DescribeVolumesReply](ctx, c, "read", &messages.DescribeVolumes{
-		Header: &messages.Header{}, Volumes: []uint64{volume},
-	})
-	switch {
-	case err != nil:
-		return held{}, false, err
-	case len(r.Volumes) > 0:
-		c.holders.learn(r.Volumes, r.Away)
-		return c.holders.of(volume), true, nil
-	case r.Unchecked: // this node's catalog may be behind
-		return held{}, false, model.Errorf(model.CodeNoMaster, "read", "there is no master to locate volume %d", volume)
-	}
-	c.holders.forget(volume)
-	return held{}, false, nil
 }
 
 // readReplicas reads from this node's copy if it has one, then from the other members.
@@ -215,6 +203,9 @@ func (c *Client) readReplicas(
 		replicaTimeout time.Duration
 	}{{here, firstTimeout}, {away, awayTimeout}, {here, lastTimeout}} {
 		for _, node := range round.nodes {
+			if round.replicaTimeout == lastTimeout && len(members) == 1 && c.isSilent(ctx, e.Volume, node) {
+				break
+			}
 			out, err := c.readFrom(ctx, node, round.replicaTimeout, &messages.ReadExtent{
 				Header: &messages.Header{}, Extent: e, From: from, To: to,
 			}, dst)

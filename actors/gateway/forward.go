@@ -89,6 +89,9 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 	delete(g.forwards, m.GetHeader().GetRequest())
 	reply := proto.Clone(m).(messages.Headed)
 	reply.GetHeader().Request = f.request
+	if list, ok := reply.(*messages.ListWorkersReply); ok {
+		g.markSilent(list.Workers)
+	}
 	ctx.Send(f.from, reply)
 }
 

@@ -286,6 +286,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 		}
 		reply = k.Status
 	case *messages.LookupAnswer_DescribeVolumes:
+		k.DescribeVolumes.Silent = g.silentAmong(k.DescribeVolumes.Away)
 		reply = k.DescribeVolumes
 	case *messages.LookupAnswer_Link:
 		reply = k.Link

@@ -1,14 +1,13 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
-	"tiercel/cluster/compaction"
+	"tiercel/cluster/affected"
 	"tiercel/cluster/license"
-	"tiercel/cluster/model"
-	"tiercel/cluster/replication"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
 	"tiercel/cluster/warning"
@@ -55,7 +54,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != nil {
 		s.Warnings = append(s.Warnings, notice)
 	}
-	if out := append(unreadable(s), unscanned(s)...); len(out) > 0 {
+	if out := append(affected.Warnings(s), unscanned(s)...); len(out) > 0 {
 		s.Warnings, degraded = append(s.Warnings, out...), true
 	}
 	// The warnings of the licence say what to do.
@@ -115,50 +114,25 @@ func allFull(s *messages.ClusterStatusReply) bool {
 	return full > 0 && full == license.CountWorkers(s.Workers)
 }
 
-// maxNamed limits how many volumes a warning lists.
-const maxNamed = 16
+// markSilent records since when the master has not heard from the workers that the status names as silent.
+func (g *Gateway) markSilent(workers []*messages.WorkerInfo) {
+	for _, w := range workers {
+		if slices.Contains(g.master.GetSilent(), w.Node) {
+			w.SilentSinceUnixMs = cmp.Or(w.LastHeartbeatUnixMs, g.master.Cluster.GetMasterSinceUnixMs())
+		}
+	}
+}
 
-// unreadable returns warnings about volumes that hold live data and are lost, stranded or damaged.
-func unreadable(s *messages.ClusterStatusReply) (out []*messages.Warning) {
-	states := make(map[string]messages.WorkerState, len(s.Workers))
-	for i, node := range s.WorkerNodes {
-		states[node] = s.Workers[i].State
+// silentAmong returns workers that do not report to the master. away, the workers that the catalog has as unreachable,
+// counts only if the master's list is incomplete, because it still has a worker that returned a moment ago.
+func (g *Gateway) silentAmong(away []string) []string {
+	switch {
+	case !g.serving():
+		return nil
+	case int(g.master.GetSilentWorkers()) > len(g.master.GetSilent()):
+		return slices.Concat(g.master.Silent, away)
 	}
-	var lost, stranded, damaged []string
-	for _, row := range s.Volumes {
-		if row.LiveBytes <= 0 {
-			continue
-		}
-		standing := replication.AvailabilityOf(row, func(node string) messages.WorkerState { return states[node] })
-		id := model.VolumeID(row.Id).String()
-		switch {
-		case compaction.Damaged(row):
-			damaged = append(damaged, id)
-		case standing.Lost:
-			lost = append(lost, id)
-		case standing.Stranded:
-			stranded = append(stranded, id)
-		}
-	}
-	for _, c := range []struct {
-		kind warning.Kind
-		ids  []string
-		say  string
-	}{
-		{warning.ContentLost, lost, "part of volume %s is lost for good, with the disks that held it: 'tiercel " +
-			"replication files --state lost' lists the affected files; delete them, or store them again"},
-		{warning.ContentStranded, stranded, "no copy of volume %s can be reached now; " +
-			"start the workers that hold the copies ('tiercel replication files --state stranded' lists the affected " +
-			"files)"},
-		{warning.ContentDamaged, damaged, "every copy of volume %s is damaged: " +
-			"the compaction job saves the readable files and lists the unreadable ones; " +
-			"delete those, or store them again"},
-	} {
-		if len(c.ids) > 0 {
-			out = append(out, c.kind.Newf(c.say, namedOf(c.ids[:min(len(c.ids), maxNamed)], len(c.ids))))
-		}
-	}
-	return out
+	return g.master.GetSilent()
 }
 
 // unscanned returns a warning if the scan after a recovery is not complete.

@@ -73,9 +73,19 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
 	require.Len(t, s.Warnings, 3)
-	assert.Contains(t, s.Warnings[0].Text, "part of volume 13 is lost for good")
-	assert.Contains(t, s.Warnings[1].Text, "no copy of volume 11 can be reached now")
-	assert.Contains(t, s.Warnings[2].Text, "every copy of volume 12 is damaged")
+	for i, code := range []string{"content_lost", "content_stranded", "content_damaged"} {
+		w := s.Warnings[i]
+		assert.Equal(t, []string{code, warning.Warning, "tiercel replication drop"},
+			[]string{w.Code, w.Severity, w.Command})
+		assert.Contains(t, w.Text, "files of tier 3 (rebuildable) ")
+	}
+	s.Warnings, s.Volumes = nil, []*messages.VolumeRow{s.Volumes[1], sealed(15, member("n-2", true, false))}
+	s.Volumes[1].Tier = 2
+	g.completeStatus(s)
+	require.Len(t, s.Warnings, 2)
+	assert.Equal(t, warning.Critical, s.Warnings[0].Severity)
+	assert.Contains(t, s.Warnings[0].Text, "files of tier 2 (important) cannot be read")
+	assert.NotContains(t, s.Warnings[0].Text, "drop")
 
 	s = status(well, &messages.CapacityReport{FullDisks: []string{"n-6"}})
 	assert.Equal(t, "healthy", s.State, "one is full, others are not")

@@ -83,8 +83,34 @@ func TestStory_WhatADeadWorkerHeldIsCopiedAtFiveMissedAndEvacuatedAtTen(t *testi
 	assert.NotEmpty(t, p.jobs(messages.JobKind_REPAIR))
 }
 
-// What had its only copy on a worker is neither copied nor counted when that is back.
+// What the storm brake has held is neither copied nor counted when the workers are back.
 func TestStory_AJobCountsWhatItCopiedAndNotWhatTurnedOutNeedless(t *testing.T) {
+	p := filled(t, 1017, 5)
+	victims := slices.DeleteFunc(slices.Clone(p.story.hosts), func(h *host) bool {
+		return h == p.story.master() || h == p.host
+	})[:2]
+	for _, h := range victims {
+		h.turnOff(false)
+	}
+	p.story.world.Run(time.Minute)
+	held := slices.DeleteFunc(p.jobs(messages.JobKind_EVACUATION), func(j *messages.JobRow) bool { return !j.Active() })
+	require.NotEmpty(t, held)
+	before := held[0]
+	require.Greater(t, before.TotalBytes, before.DoneBytes)
+	for _, h := range victims {
+		h.turnOn()
+	}
+	p.story.world.Run(time.Minute)
+	jobs := p.jobs(messages.JobKind_EVACUATION)
+	after := jobs[slices.IndexFunc(jobs, func(j *messages.JobRow) bool { return j.Id == before.Id })]
+	assert.Equal(t, messages.JobState_DONE, after.State)
+	assert.Equal(t, before.DoneBytes, after.DoneBytes)
+	assert.Equal(t, after.DoneBytes, after.TotalBytes)
+	assert.Equal(t, after.DoneItems, after.TotalItems)
+	p.readBack()
+}
+
+func TestStory_NoJobWaitsForTheOnlyCopyOnADeadWorker(t *testing.T) {
 	p := filled(t, 1017, 5)
 	i := slices.IndexFunc(p.catalogRows(), func(row *messages.VolumeRow) bool {
 		return row.Tier == uint32(model.TierRebuildable) && row.LiveBytes > 0
@@ -94,25 +120,22 @@ func TestStory_AJobCountsWhatItCopiedAndNotWhatTurnedOutNeedless(t *testing.T) {
 	victim := p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return string(h.name) == only })]
 	victim.turnOff(false)
 	p.host = p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return h != victim })]
-	evacuation := func() *messages.JobRow {
-		if jobs := p.jobs(messages.JobKind_EVACUATION); len(jobs) > 0 {
-			return jobs[0]
-		}
-		return nil
-	}
 	require.True(t, p.story.world.RunUntil(func() bool {
-		return p.story.master() != nil && len(evacuation().GetBlockers()) > 0
-	}, time.Minute), "what has its only copy there blocks the evacuation")
+		if p.story.master() == nil {
+			return false
+		}
+		row, _ := p.story.master().catalog.Worker(only)
+		return row.GetState() == messages.WorkerState_DECOMMISSIONED
+	}, time.Minute))
 	p.story.world.Run(time.Minute)
-	before := evacuation()
-	require.Equal(t, messages.JobState_RUNNING, before.State)
-	require.Greater(t, before.TotalBytes, before.DoneBytes)
+	for _, kind := range []messages.JobKind{messages.JobKind_REPAIR, messages.JobKind_EVACUATION} {
+		for _, j := range p.jobs(kind) {
+			assert.Equal(t, messages.JobState_DONE, j.State, "%v", j)
+			assert.Equal(t, j.TotalBytes, j.DoneBytes, "%v", j)
+		}
+	}
 	victim.turnOn()
-	require.True(t,
-		p.story.world.RunUntil(func() bool { return evacuation().State == messages.JobState_DONE }, time.Minute))
-	assert.Equal(t, before.DoneBytes, evacuation().DoneBytes)
-	assert.Equal(t, evacuation().DoneBytes, evacuation().TotalBytes)
-	assert.Equal(t, evacuation().DoneItems, evacuation().TotalItems)
+	p.story.world.Run(time.Minute)
 	p.readBack()
 }
 

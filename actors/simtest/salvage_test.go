@@ -97,7 +97,7 @@ func TestStory_WhatNoCopyHasStaysUntilItIsStoredAgainAndTheRestIsMoved(t *testin
 	assert.Regexp(t, `^no copy can be read of /cache/\d+ of tenant `+clientTenant+`$`, last.Blockers[1])
 	status := ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
 	assert.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"),
-		"every copy of volume "+model.VolumeID(row.Id).String()+" is damaged")
+		"files of tier 3 (rebuildable) are in a volume with no intact copy")
 
 	lost := 0
 	for n := range 30 {

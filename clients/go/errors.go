@@ -222,7 +222,8 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 	case http.StatusTooManyRequests:
 		f.again = true
 	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		f.again, f.elsewhere = e.Code != model.CodeNoMaster || k.waitsForMaster(), true
+		f.elsewhere = e.Details[model.DetailReason] != model.ReasonStranded
+		f.again = f.elsewhere && (e.Code != model.CodeNoMaster || k.waitsForMaster())
 		f.ambiguous = e.Code == model.CodeOutcomeUnknown || resp.StatusCode != http.StatusServiceUnavailable
 	case http.StatusInternalServerError:
 		f.ambiguous = e.Code != model.CodeCorrupt

@@ -157,19 +157,22 @@ func (d *download) learnChecksum(ctx context.Context) error {
 	if d.info.ChecksumCRC32C != "" {
 		return nil
 	}
-	resp, err := d.c.send(ctx, &call{
-		op: d.op, method: http.MethodHead, path: "/files" + d.path, query: versionQuery(d.version),
-	})
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	info, err := infoOf(d.op, resp)
+	info, err := d.c.head(ctx, d.op, d.path, d.version)
 	if err == nil && info.ETag != d.at.ETag {
 		err = errChanged
 	}
 	d.info = info
 	return err
+}
+
+// head makes one attempt to describe a version of a file.
+func (c *Client) head(ctx context.Context, op, path string, version uint64) (Info, error) {
+	resp, err := c.send(ctx, &call{op: op, method: http.MethodHead, path: "/files" + path, query: versionQuery(version)})
+	if err != nil {
+		return Info{}, err
+	}
+	defer resp.Body.Close()
+	return infoOf(op, resp)
 }
 
 // begin checks that the answer continues what the sink holds.

@@ -45,7 +45,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 			Tenant: n.Tenant, Path: n.Path, Version: n.Version, State: state, Volumes: []uint64{n.Extent.Volume},
 		}
 		row := c.Version(n.Tenant, n.Path, n.Version)
-		piece.SizeBytes, piece.Old = row.GetSizeBytes(), row.Old()
+		piece.SizeBytes, piece.Old, piece.Tier = row.GetSizeBytes(), row.Old(), row.GetTier()
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]

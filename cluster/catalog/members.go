@@ -137,16 +137,22 @@ func (c *Catalog) enoughCopies(row *messages.VolumeRow, stay, removed []*message
 	return have >= max(1, min(wanted, c.ableToHold(removed)))
 }
 
-// ableToHold counts the workers that can hold a copy, without those whose copies are removed.
-func (c *Catalog) ableToHold(without []*messages.VolumeMember) (n int) {
-	for node, w := range c.workers { // a sum: the order does not matter
+// ableToHold counts the hosts that can hold a copy, without the workers whose copies are removed. Before cluster
+// version 7 it counts workers.
+func (c *Catalog) ableToHold(without []*messages.VolumeMember) int {
+	hosts := make(map[string]bool)
+	for node, w := range c.workers { // a set: the order does not matter
 		able := w.State == messages.WorkerState_HEALTHY || w.State == messages.WorkerState_DEGRADED
-		if able && !w.Draining &&
-			!slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
-			n++
+		if !able || w.Draining ||
+			slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
+			continue
 		}
+		if w.Host != "" && c.since(7) {
+			node = "\x00" + w.Host
+		}
+		hosts[node] = true
 	}
-	return n
+	return len(hosts)
 }
 
 // markDamaged records that a member's copy differs from the sealed volume.

@@ -286,7 +286,11 @@ func (c *Catalog) dropLeft(e entry, v *volume) {
 func (c *Catalog) lose(e entry, row *messages.VolumeRow, from uint64) {
 	row.Lost = append(row.Lost, &messages.LostRange{From: from, To: row.CommittedEnd, LoggedAt: e.index})
 	c.lostAt = e.index
-	c.record(e, messages.EventRow_CONTENT_LOST, &event{Number: row.Id})
+	lost := &event{Number: row.Id}
+	if c.since(7) {
+		lost.Subject = decimal(uint64(row.Tier))
+	}
+	c.record(e, messages.EventRow_CONTENT_LOST, lost)
 }
 
 // verifyMember records that a member's copy of a sealed volume is whole.

@@ -90,6 +90,13 @@ func Describe(e *messages.EventRow) Description {
 			what += " of " + e.Worker
 		}
 		d.Text += " (" + what + ") " + cmp.Or(jobStates[e.JobState], "started")
+	case messages.EventRow_CONTENT_LOST:
+		if e.Subject != "" { // the tier, from cluster version 7 on
+			d.Text = "files of tier " + e.Subject + " were lost; 'tiercel replication files' lists them"
+		}
+		if e.Subject == "3" {
+			d.Severity = warning.Warning
+		}
 	case messages.EventRow_SETTINGS_CHANGED:
 		d.Text += ": " + cmp.Or(changes(e.OldSettings, e.NewSettings), "all have the values that they had")
 	}

@@ -28,9 +28,11 @@ func Routine(e *messages.EventRow) bool {
 }
 
 // Repeats reports whether next is the same failure as the last event, in one more volume, or one more change of the
-// same tenant's rules. One bad disk or one script would otherwise push all other events out.
+// same tenant's rules. One bad disk or one script would otherwise push all other events out. A loss in a more
+// valuable tier is not a repeat.
 func Repeats(last, next *messages.EventRow) bool {
-	if next.Kind != messages.EventRow_COPY_DAMAGED && next.Kind != messages.EventRow_CONTENT_LOST &&
+	if next.Kind != messages.EventRow_COPY_DAMAGED &&
+		(next.Kind != messages.EventRow_CONTENT_LOST || next.Subject < last.GetSubject()) &&
 		(next.Kind != messages.EventRow_LIFECYCLE_CHANGED || next.Subject != last.GetSubject()) {
 		return false
 	}

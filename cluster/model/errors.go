@@ -78,6 +78,8 @@ func (e *Error) Unwrap() error { return e.Err }
 const (
 	DetailReason = "reason"
 	ReasonBehind = "behind"
+	// ReasonStranded means that all copies are on workers that are down, so an immediate retry cannot succeed.
+	ReasonStranded = "stranded"
 	// ReasonReclaiming means that the disks are full, and that space is being freed.
 	ReasonReclaiming = "reclaiming"
 	// ReasonAbsent means that a copy cannot be repaired: it is missing here, and no other worker could supply it.

@@ -73,6 +73,12 @@ func (p *planner) add(v *volume) {
 		return
 	}
 	reasons := p.reasons(v, missing)
+	if !v.hasSource() {
+		for _, m := range v.leaving {
+			p.block(drainReason(m.Node).key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
+		}
+		return
+	}
 	for _, r := range reasons[:min(len(reasons), missing)] {
 		p.noteWork(r.key, r.cause, v.row.Id, v.row.SealedEnd)
 	}
@@ -81,10 +87,6 @@ func (p *planner) add(v *volume) {
 	}
 	sources := v.sources("")
 	for _, r := range reasons {
-		if len(sources) == 0 {
-			p.block(r.key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
-			continue
-		}
 		if p.suppressed(r.key) || p.heldByBrake(r.key) || !p.runs(r.key) {
 			continue
 		}

@@ -12,8 +12,9 @@ import (
 // remove plans at most one member to give up, and records the copies that evacuations and drains still have to move.
 func (p *planner) remove(v *volume) {
 	for _, m := range v.gone {
-		r := p.goneReason(m.Node)
-		p.noteWork(r.key, r.cause, v.row.Id, 0)
+		if r := p.goneReason(m.Node); v.hasSource() {
+			p.noteWork(r.key, r.cause, v.row.Id, 0)
+		}
 	}
 	for _, m := range v.leaving {
 		r := drainReason(m.Node)
@@ -141,13 +142,13 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
-	holders := 0
+	hosts := make(map[string]bool)
 	for _, node := range p.nodes {
-		if node != m.Node && canHold(p.workers[node]) {
-			holders++
+		if w := p.workers[node]; node != m.Node && canHold(w) {
+			hosts[w.Machine()] = true
 		}
 	}
-	return max(1, min(v.byTier, holders))
+	return max(1, min(v.byTier, len(hosts)))
 }
 
 // giveUp plans to give up a copy, or first to read another one. It always returns true, because only one copy of a

@@ -13,7 +13,7 @@ func (p *planner) settleAll(v *volume) {
 	for _, m := range v.pending {
 		p.settle(v, m)
 	}
-	if len(v.leaving) == 0 || len(v.sources("")) > 0 {
+	if len(v.leaving) == 0 || v.hasSource() {
 		return
 	}
 	for _, m := range v.leaving { // one of them may be the only copy
@@ -25,8 +25,13 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	if m.Node == v.removed || m.Unreported {
 		return
 	}
+	damaged, sources := m.Damaged, v.sources(m.Node)
+	if len(sources) == 0 && (damaged && anyVerified(v.row) || !damaged && m.Job != 0 && len(v.row.Digest) > 0) {
+		// Without a source, only a copy that may be whole already can be settled: that of a worker that was away, or a
+		// damaged one that may be sound when it is read again. A copy that a job has added is empty.
+		return
+	}
 	key, why := p.jobOf(m), "its copy is not known to be whole"
-	damaged := m.Damaged
 	if damaged {
 		key, why = JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Node}, "its copy is damaged"
 		if m.DamagedAt > p.jobs.cancelled[key] {
@@ -48,16 +53,10 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 		}
 		return
 	}
-	sources := v.sources(m.Node)
 	switch {
 	case p.in.Settling[at]:
 		return
 	case !p.runs(key), !damaged && p.heldByBrake(key):
-		return
-	case len(sources) == 0 && (damaged && anyVerified(v.row) || !damaged && m.Job != 0 && len(v.row.Digest) > 0):
-		// Without a source, only a copy that may be whole already can be settled: that of a worker that was away, or a
-		// damaged one that may be sound when it is read again. A copy that a job has added is empty.
-		p.block(key, fmt.Sprintf("volume %d has no intact copy that can be reached", v.row.Id))
 		return
 	case !p.workers[m.Node].Reached:
 		p.block(key, fmt.Sprintf("worker %s has not reported to this master", m.Node))

@@ -82,6 +82,10 @@ func (v *volume) sources(except string) (nodes []string) {
 	return nodes
 }
 
+// hasSource reports whether a volume can be copied now. If not, it is no work for a repair or an evacuation, which
+// could wait for ever. The status warns of it instead, and a new job starts if a worker returns with an intact copy.
+func (v *volume) hasSource() bool { return len(v.good) > 0 || len(v.sources("")) > 0 }
+
 // isPlannedVolume reports whether this package plans the copies of a volume. An emptied volume needs them only while a
 // backup refers to it.
 func isPlannedVolume(row *messages.VolumeRow, pins []*messages.BackupPin) bool {

@@ -26,9 +26,10 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 			out = append(out, copies(cluster, t, hosts, stay)...)
 		}
 	}
-	if cluster.Failover && grant.Has(license.Failover) && stay == 2 && voters.Size(stay, true) == 1 {
+	if cluster.Failover && grant.Has(license.Failover) && stay >= 2 && voters.Size(hosts, true) == 1 {
 		out = append(out, warning.NoFailover.Newf(
-			"no other node takes over by itself when the master fails: that needs 3 workers, and 2 stay; add one"))
+			"no other node takes over by itself when the master fails: that needs workers on 3 hosts, and they are on "+
+				"%d; add a host", hosts))
 	}
 	return out
 }

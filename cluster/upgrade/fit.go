@@ -17,7 +17,8 @@ import (
 //	5  shared records, pins, lifecycle rules; a wrong clock changes no past moment
 //	6  eviction spares shared files; links send busy files; public access blocks; object lock;
 //	   quotas count metadata and can limit files; a tenant has a limit of links
-//	7  a link does not change the attributes of a locked version
+//	7  a link does not change the attributes of a locked version; the copies that must remain are counted
+//	   by host; the event of a loss has its tier
 const Newest = 7
 
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.

@@ -32,7 +32,7 @@ func gone(s messages.WorkerState) bool {
 	return s == messages.WorkerState_LEFT || s == messages.WorkerState_DECOMMISSIONED
 }
 
-// Size is how many nodes vote in a cluster of n workers.
+// Size is how many nodes vote in a cluster of n hosts.
 func Size(n int, failover bool) int {
 	switch {
 	case !failover || n < 3:
@@ -50,13 +50,13 @@ func Plan(in Input) *Change {
 		return nil
 	}
 	byID := make(map[uint64]election.Candidate, len(in.Workers))
-	members := 0
+	hosts := make(map[string]bool)
 	for _, w := range in.Workers {
 		if w.RaftID != 0 {
 			byID[w.RaftID] = w
 		}
 		if !gone(w.State) {
-			members++
+			hosts[hostOf(w)] = true
 		}
 	}
 	var stay, left []uint64
@@ -68,16 +68,58 @@ func Plan(in Input) *Change {
 			stay = append(stay, id)
 		}
 	}
-	size := max(Size(members, in.Failover), len(in.Voters))
-	candidates := fit(in, byID)
+	size := max(Size(len(hosts), in.Failover), len(in.Voters))
+	need := size - len(stay)
+	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
+	if len(hosts) == 1 && size == 1 {
+		candidates = crowded // a second disk still protects the log
+	} else if lack := len(left) - len(candidates); len(doubled) > 0 && lack > 0 {
+		// These voters share hosts already. A replacement on such a host is better than none.
+		candidates = append(candidates, crowded[:min(lack, len(crowded))]...)
+	}
 	if size == 1 {
 		return standby(in, byID, candidates, stay)
 	}
-	need := size - len(stay)
 	if c := smaller(in, byID, stay, left, candidates, need); c != nil {
 		return c
 	}
-	return grow(in, stay, left, candidates, need)
+	// A voter that shares its host with another one is replaced as soon as a further host has a candidate.
+	doubled = doubled[:min(len(doubled), max(0, len(candidates)-need))]
+	stay = slices.DeleteFunc(stay, func(id uint64) bool { return slices.Contains(doubled, id) })
+	// If only some lost voters can be replaced, those with a candidate on their own host go first.
+	elsewhere := func(id uint64) int {
+		sameHost := func(c election.Candidate) bool { return hostOf(c) == hostOf(byID[id]) }
+		if slices.ContainsFunc(candidates, sameHost) {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(left, func(a, b uint64) int { return elsewhere(a) - elsewhere(b) })
+	return grow(in, stay, append(left, doubled...), candidates, need+len(doubled))
+}
+
+func hostOf(w election.Candidate) string { return cmp.Or(w.Host, "\x00"+w.Node) }
+
+// byHost splits the candidates into the best one of each host without a voter, and the others. doubled has the voters
+// that share their host with the master or with an earlier voter.
+func byHost(
+	self uint64, byID map[uint64]election.Candidate, stay []uint64, candidates []election.Candidate,
+) (best, crowded []election.Candidate, doubled []uint64) {
+	taken := map[string]bool{hostOf(byID[self]): slices.Contains(stay, self)}
+	for _, id := range stay {
+		if id != self && taken[hostOf(byID[id])] {
+			doubled = append(doubled, id)
+		}
+		taken[hostOf(byID[id])] = true
+	}
+	for _, c := range candidates {
+		if taken[hostOf(c)] {
+			crowded = append(crowded, c)
+		} else {
+			best, taken[hostOf(c)] = append(best, c), true
+		}
+	}
+	return best, crowded, doubled
 }
 
 // fit returns the healthy workers that do not vote: learners first, then by rank.
@@ -154,7 +196,7 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 	next := slices.Concat(stay, chosen)
 	// A lost voter stays in the set until it has a replacement.
 	next = append(next, left[min(len(left), len(chosen)):]...)
-	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners have caught up, %d voters are gone", need, len(left))}
+	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners have caught up, %d voters are replaced", need, len(left))}
 }
 
 // smaller shrinks the set if an operator has removed voters and there are too few replacements. Nothing else shrinks

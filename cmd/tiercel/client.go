@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"tiercel/clients/go"
+	tiercel "tiercel/clients/go"
 )
 
 // clientRun is the body of a verb that calls a server through r.conn.
@@ -15,11 +15,11 @@ func (a *app) clientVerb(cmd *command, run clientRun) *command {
 	var r remote
 	r.addTo(cmd.Flags())
 	cmd.RunE = func(c *command, args []string) error {
-		o, err := a.clientOptions(c, &r)
-		if err != nil {
+		var err error
+		if r.options, err = a.clientOptions(c, &r); err != nil {
 			return err
 		}
-		if r.conn, err = newClient(o); err != nil {
+		if r.conn, err = newClient(r.options); err != nil {
 			return err
 		}
 		defer r.conn.Close()

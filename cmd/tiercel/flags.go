@@ -26,6 +26,7 @@ const staleTimeout = 10 * time.Second
 
 // remote holds the flags of every verb that calls a server.
 type remote struct {
+	options                tiercel.Options // of conn
 	server, tenant, output string
 	access                 clientAccess
 	timeout                time.Duration

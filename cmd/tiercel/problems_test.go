@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -65,8 +66,20 @@ func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 	assert.Equal(t, "1 of 2 workers is down: n-2 on east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
 		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
 		firstLines(out, 2))
-	assert.Regexp(t, `n-2 +down for [0-9]+h`, out)
-	assert.NotContains(t, out, "decommissioned")
+	assert.Regexp(t, `n-2 +decommissioned \(unplanned\), no heartbeat for [0-9]+h`, out)
+}
+
+func TestWorkers_ShowsSilenceAndTellsACrashFromAPlannedRemoval(t *testing.T) {
+	since := api.Timestamp("2026-01-01T00:00:00Z")
+	for want, w := range map[string]api.Worker{
+		"healthy, no heartbeat for 37 s":                 {State: "healthy", SilentSince: &since},
+		"unreachable (unplanned), no heartbeat for 37 s": {State: "unreachable", SilentSince: &since},
+		"unreachable, no heartbeat for 37 s":             {State: "unreachable", SilentSince: &since, Draining: true},
+		"degraded, recovering":                           {State: "degraded", LastHeartbeatAt: &since},
+		"left (removed by an operator)":                  {State: "left"},
+	} {
+		assert.Equal(t, want, (&worker{Worker: w}).condition(since.Time().Add(37*time.Second)))
+	}
 }
 
 func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {

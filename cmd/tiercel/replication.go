@@ -26,7 +26,7 @@ but one may come back. A lost volume is partly gone for good, or damaged in ever
 		}
 		return a.printReplication(&s)
 	})
-	cmd.AddCommand(a.affectedCommand())
+	cmd.AddCommand(a.affectedCommand(), a.dropCommand())
 	return cmd
 }
 

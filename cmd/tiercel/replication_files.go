@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -30,23 +28,19 @@ counts as stranded or lost, by tenant and path. A file has the state of its wors
   lost      a piece is gone for good: delete the file, or store it again
 
 The list comes from the catalog, so a worker counts as away only once the master has
-noticed. With --output json there is one object on each line.`,
+noticed. With --output json there is one object on each line. 'tiercel replication drop'
+deletes the unreadable files of tier 3.`,
 		Example: `  tiercel replication files
   tiercel replication files --state lost --tenant research
   tiercel replication files --state lost --output json | jq -r '[.tenant, .path] | @tsv'`,
 		Args: wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {
-		tenant := ""
-		if c.Flags().Changed("tenant") { // ignore TIERCEL_TENANT: this verb covers all tenants
-			tenant = r.tenant
+		tenant, err := onlyTenant(c, r)
+		if err != nil {
+			return err
 		}
 		if err := oneOf("state", state, contentStates); err != nil {
 			return &usageError{err: err}
-		}
-		if tenant != "" {
-			if err := model.CheckTenant(tenant); err != nil {
-				return usagef("--tenant %q: %s", tenant, err.(*model.Error).Message)
-			}
 		}
 		out := bufio.NewWriter(a.stdout)
 		return errors.Join(listAffected(c, r.conn, tenant, state, r.output == "json", out), out.Flush())
@@ -54,6 +48,17 @@ noticed. With --output json there is one object on each line.`,
 	cmd.Flags().Lookup("tenant").Usage = "only files of this `TENANT` (default: of all)"
 	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: stranded, damaged or lost")
 	return cmd
+}
+
+// onlyTenant returns --tenant for a verb that covers all tenants by default, and therefore ignores TIERCEL_TENANT.
+func onlyTenant(c *command, r *remote) (string, error) {
+	if !c.Flags().Changed("tenant") || r.tenant == "" {
+		return "", nil
+	}
+	if err := model.CheckTenant(r.tenant); err != nil {
+		return "", usagef("--tenant %q: %s", r.tenant, err.(*model.Error).Message)
+	}
+	return r.tenant, nil
 }
 
 // contentStates are the states of files that cannot be read.
@@ -71,7 +76,7 @@ func listAffected(c *command, conn *tiercel.Client, tenant, state string, asJSON
 			return err
 		}
 		if found++; found == 1 && !asJSON {
-			fmt.Fprintf(out, affectedRow, "STATE", "SIZE", "VERSION", "VOLUMES", "TENANT", "PATH")
+			fmt.Fprintf(out, affectedRow, "STATE", "TIER", "SIZE", "VERSION", "TENANT", "PATH")
 		}
 		if err := printAffected(out, &f, asJSON); err != nil {
 			return fmt.Errorf("cannot write the list: %w", err)
@@ -87,21 +92,20 @@ func listAffected(c *command, conn *tiercel.Client, tenant, state string, asJSON
 	return nil
 }
 
-const affectedRow = "%-8s  %10s  %10s  %-12s  %-12s  %s\n"
+const affectedRow = "%-8s  %4v  %10s  %10v  %-12s  %s\n"
 
 func printAffected(out io.Writer, f *api.AffectedFile, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(out).Encode(f)
 	}
-	var ids []string
-	for _, id := range f.VolumeIDs {
-		ids = append(ids, strconv.FormatUint(id, 10))
-	}
-	name := f.Path
-	if f.Old {
-		name += " (old version)"
-	}
-	_, err := fmt.Fprintf(out, affectedRow, f.State, config.FormatBytes(f.SizeBytes), strconv.FormatUint(f.Version, 10),
-		strings.Join(ids, ","), f.Tenant, name)
+	_, err := fmt.Fprintf(out, affectedRow, f.State, f.Tier, config.FormatBytes(f.SizeBytes), f.Version, f.Tenant,
+		affectedName(f))
 	return err
+}
+
+func affectedName(f *api.AffectedFile) string {
+	if f.Old {
+		return f.Path + " (old version)"
+	}
+	return f.Path
 }

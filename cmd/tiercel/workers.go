@@ -36,11 +36,12 @@ func (a *app) workersCommand() *command {
 		Short: "List the data workers of the cluster",
 		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
 learner or none), its disk, and how far its copies are behind. Names of workers, which other
-verbs take, are in the first column. A worker that misses heartbeats is degraded, then down.
-Its copies are rebuilt elsewhere, and it may rejoin at any time. (In JSON it is unreachable,
-and decommissioned once all its copies are replaced.) While there is no master each node is
-asked whether it answers. Workers that were removed are left out without --all; --output
-json has them, too, with the state left.`,
+verbs take, are in the first column. After five seconds of silence, the state also shows for
+how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is degraded,
+unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may rejoin at any
+time. "unplanned" marks a worker that went down without a drain; a planned removal shows as
+draining, then left. While there is no master each node is asked whether it answers.
+Removed workers are shown only with --all or --output json.`,
 		Example: "  tiercel workers\n  tiercel workers show n-0123456789abcdef\n" +
 			"  tiercel workers --output json | jq '.workers[].state'",
 		Args: wantArgs(0, 0, ""),
@@ -95,34 +96,43 @@ func printWorkers(out io.Writer, workers []worker) error {
 	return t.Flush()
 }
 
-// condition is the state of a worker in the words of a person.
+// condition returns the state of a worker, for how long it has been silent, and whether an operator planned that.
 func (w *worker) condition(now time.Time) string {
+	state := w.State
 	switch {
 	case w.alive != nil && *w.alive:
 		return "answers"
 	case w.alive != nil:
 		return "does not answer"
-	case w.down():
-		return "down" + w.silence(now)
-	case w.State == "healthy" && w.TotalBytes == nil:
+	case w.State == "left":
+		return "left (removed by an operator)"
+	case w.recovering():
+		return state + ", recovering"
+	case w.State == "healthy" && w.TotalBytes == nil && w.SilentSince == nil:
 		return "healthy, has not reported yet"
-	case w.MissedHeartbeats > 0:
-		return fmt.Sprintf("%s (%d missed)%s", w.State, w.MissedHeartbeats, w.silence(now))
+	case w.down() && !w.Draining:
+		state += " (unplanned)"
 	}
-	return w.State
+	if since := w.SilentSince.Time(); !since.IsZero() {
+		silence := max(0, now.Sub(since)).Round(time.Second)
+		if silence < 2*time.Minute {
+			return fmt.Sprintf("%s, no heartbeat for %.0f s", state, silence.Seconds())
+		}
+		return fmt.Sprintf("%s, no heartbeat for %v", state, silence)
+	}
+	if w.MissedHeartbeats > 0 {
+		state += fmt.Sprintf(" (%d missed)", w.MissedHeartbeats)
+	}
+	return state
+}
+
+// recovering reports whether the worker sends heartbeats again, but not yet enough of them to be healthy.
+func (w *worker) recovering() bool {
+	return w.State != "healthy" && w.MissedHeartbeats == 0 && w.LastHeartbeatAt != nil
 }
 
 // down reports whether the worker has missed five heartbeats or more.
 func (w *worker) down() bool { return w.State == "unreachable" || w.State == "decommissioned" }
-
-// silence describes how long a worker has been silent: " for 3m10s", or "".
-func (w *worker) silence(now time.Time) string {
-	since := w.SilentSince.Time()
-	if since.IsZero() {
-		return ""
-	}
-	return " for " + max(0, now.Sub(since)).Round(time.Second).String()
-}
 
 // problemOfWorkers names the workers that are down, and the remedy.
 func problemOfWorkers(workers []worker, unchecked bool) problem {
@@ -131,7 +141,7 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 		switch {
 		case w.alive != nil && !*w.alive:
 			down = append(down, w.place())
-		case w.alive == nil && w.down():
+		case w.alive == nil && (w.down() || w.SilentSince != nil) && !w.recovering():
 			place := w.place()
 			if since := w.SilentSince.Time(); !since.IsZero() {
 				place += ", since " + since.UTC().Format(time.RFC3339)

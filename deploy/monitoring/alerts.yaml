@@ -148,14 +148,14 @@ groups:
       - alert: TiercelContentUnreachable
         expr: max by (job, tier) (last_over_time(tiercel_cluster_troubled_volumes{problem="stranded"}[2m])) > 0
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: '{{ if eq $labels.tier "3" }}warning{{ else }}critical{{ end }}'}
         annotations:
           summary: All copies of some files of tier {{ $labels.tier }} are on workers that are away.
           description: Start those workers. 'tiercel replication files --state stranded' names the files.
 
       - alert: TiercelContentLost
         expr: max by (job, tier) (last_over_time(tiercel_cluster_troubled_volumes{problem="lost"}[2m])) > 0
-        labels: {severity: critical}
+        labels: {severity: '{{ if eq $labels.tier "3" }}warning{{ else }}critical{{ end }}'}
         annotations:
           summary: Some files of tier {{ $labels.tier }} have no intact copy.
           description: Run 'tiercel replication files'. Store those files again, or delete them.

@@ -44,6 +44,13 @@ func TestUnit_HasAnExposureOfAtMost15Of100(t *testing.T) {
 	run(t, "systemd-analyze", "security", "--offline=yes", "--threshold=15", "../systemd/tiercel.service")
 }
 
+func TestUnit_TheTemplateDiffersOnlyInItsDisk(t *testing.T) {
+	common := func(unit string) string {
+		return run(t, "grep", "-Ev", "^(#|Description=|ExecStart=|StateDirectory)|=/srv/tiercel/%i$", "../systemd/"+unit)
+	}
+	require.Equal(t, common("tiercel.service"), common("tiercel@.service"))
+}
+
 func TestAsRoot_PackagesStartNothingAndKeepSettingsAndData(t *testing.T) {
 	t.Parallel()
 	// The next release changes the default settings; otherwise no package manager would touch the file.

@@ -1,11 +1,14 @@
 package admin
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -47,13 +50,48 @@ func ListAffected(c *request.Call) error {
 		out.Files = append(out.Files, api.AffectedFile{
 			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
 			State: contentStateName(f.State), VolumeIDs: f.Volumes,
-			Old: f.Old,
+			Old: f.Old, Tier: int(f.Tier),
 		})
 	}
 	if reply.Next != "" {
 		out.NextCursor = parse.EncodeCursor(req.tenant, "affected", req.state, reply.Next)
 	}
 	return c.AnswerValue(out)
+}
+
+// namedFiles is how many files a warning names.
+const namedFiles = 3
+
+// nameAffected adds the first affected files to the warnings about unreadable content, before their remedy.
+func nameAffected(c *request.Call, warnings []api.Warning) {
+	if !slices.ContainsFunc(warnings, func(w api.Warning) bool { return strings.HasPrefix(w.Code, "content_") }) {
+		return
+	}
+	ctx, cancel := c.Context(time.Second)
+	defer cancel()
+	reply, err := c.Env.Gateway.Affected(ctx, "", messages.ContentState_CONTENT_STATE_UNSPECIFIED, "", 0)
+	if err != nil {
+		return // the warnings name the command that lists the files
+	}
+	for i, w := range warnings {
+		var names []string
+		for _, f := range reply.Files {
+			critical := model.Tier(f.Tier) != model.TierRebuildable
+			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
+				names = append(names, strings.TrimSuffix(f.Path+" of tenant "+f.Tenant, " of tenant "+model.DefaultTenant))
+			}
+		}
+		list := strings.Join(names[:min(len(names), namedFiles)], ", ")
+		switch {
+		case len(names) == 0:
+			continue
+		case reply.Next != "":
+			list += " and possibly more"
+		case len(names) > namedFiles:
+			list += fmt.Sprintf(" and %d more", len(names)-namedFiles)
+		}
+		warnings[i].Text = strings.Replace(w.Text, "; ", ": "+list+"; ", 1)
+	}
 }
 
 func readAffected(c *request.Call) (req affectedQuery, err error) {

@@ -33,7 +33,10 @@ func Status(c *request.Call) error {
 		}
 	} else {
 		a = NewStatus(reply)
-		a.Space = SpaceOf(reply.Space, request.NeedManage.Check(c.Who) == nil) // only an admin may read all tenants
+		admin := request.NeedManage.Check(c.Who) == nil // only an admin may read all tenants
+		if a.Space = SpaceOf(reply.Space, admin); admin {
+			nameAffected(c, a.Warnings)
+		}
 		learnDebt(c, a, reply)
 		learnArchive(c, a, reply)
 		learnForecast(c, a)

@@ -73,13 +73,15 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	return a
 }
 
-// silentSince returns the time of the last heartbeat of a worker that is not healthy or, if this master has received
-// none, when it ceased to be healthy. It is 0 for healthy workers, and if neither is known.
+// silentSince returns the time of the last heartbeat of a worker that is silent or not healthy. If this master has
+// received none, it is when the worker ceased to be healthy, or else when the master started. It is 0 for others.
 func silentSince(w *messages.WorkerInfo) int64 {
 	row := w.GetRow()
 	switch {
-	case row.GetState() < messages.WorkerState_DEGRADED || row.GetState() == messages.WorkerState_LEFT:
+	case row.GetState() == messages.WorkerState_LEFT:
 		return 0
+	case row.GetState() < messages.WorkerState_DEGRADED:
+		return w.SilentSinceUnixMs
 	case w.LastHeartbeatUnixMs != 0:
 		return w.LastHeartbeatUnixMs
 	}

@@ -15,7 +15,7 @@ type Worker struct {
 	// State is healthy, degraded (some heartbeats missed), unreachable, decommissioned (its
 	// copies have been replaced), left (removed for good) or unknown.
 	State            string     `json:"state"`
-	SilentSince      *Timestamp `json:"silent_since"` // time of its last heartbeat; null: it is healthy
+	SilentSince      *Timestamp `json:"silent_since"` // time of its last heartbeat; null: it is healthy and reports
 	MissedHeartbeats int        `json:"missed_heartbeats"`
 	LastHeartbeatAt  *Timestamp `json:"last_heartbeat_at"`
 	DiskType         string     `json:"disk_type"`  // nvme, ssd, hdd

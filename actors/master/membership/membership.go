@@ -321,7 +321,7 @@ func (ms *Membership) asCandidates() []election.Candidate {
 		}
 		out = append(out, election.Candidate{
 			// a voter may lead, even after the licence has ended
-			Node: node, RaftID: row.RaftId, State: row.State, Licensed: true,
+			Node: node, Host: row.Host, RaftID: row.RaftId, State: row.State, Licensed: true,
 			Voter: slices.Contains(ms.conf.Voters, row.RaftId), DiskType: row.DiskType,
 			SlowDisk: slices.Contains(ms.slow, node), Free: capacity.GetFreeBytes(), Total: capacity.GetTotalBytes(),
 		})

@@ -157,7 +157,7 @@ func (h *healing) workers() (out []workerView) {
 func (h *healing) worker(n *procs.Node) (w workerView) {
 	h.t.Helper()
 	for _, x := range h.workers() {
-		if x.Address == n.RPC {
+		if x.Address == n.RPC && (x.State != "left" || w.ID == "") {
 			require.NoError(h.t, h.c.Soon(h.via, "/cluster/workers/"+x.ID, &w))
 		}
 	}
