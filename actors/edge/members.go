@@ -203,7 +203,8 @@ func (c *Client) readReplicas(
 		replicaTimeout time.Duration
 	}{{here, firstTimeout}, {away, awayTimeout}, {here, lastTimeout}} {
 		for _, node := range round.nodes {
-			if round.replicaTimeout == lastTimeout && len(members) == 1 && c.isSilent(ctx, e.Volume, node) {
+			timedOut := errors.Is(failed[node], context.DeadlineExceeded)
+			if timedOut && len(members) == 1 && c.isSilent(ctx, e.Volume, node) {
 				break
 			}
 			out, err := c.readFrom(ctx, node, round.replicaTimeout, &messages.ReadExtent{

@@ -165,9 +165,8 @@ func TestChangeMembers_FromVersion7OnTheCopiesThatMustStayAreCountedByHost(t *te
 				w.RaftId, w.Host = uint64(i+1), host
 			}))
 		}
-		if _, known := r.c.Worker("n-1"); known {
-			r.mustDo(remove("n-1", true))
-		}
+		r.mustDo(remove("n-1", true))
+		r.session = r.mustDo(openSession("n-gw", 1)).Id
 		v := r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3")).Id
 		r.mustDo(r.inSession(putFile(&messages.PutFile{File: file("/users/a", 10), Extents: r.extents(v, 10)})))
 		s := seal(v, 1, r.volume(v).CommittedEnd)

@@ -218,7 +218,7 @@ func (w *world) use(disk *replication.Worker, bytes uint64) {
 // remove asserts what the log asserts (invariant 7): enough intact copies are left.
 func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 	require.GreaterOrEqual(w.t, at, 0, "%v", s)
-	gone, left, able := row.Members[at], 0, 0
+	gone, left, able := row.Members[at], 0, map[string]bool{}
 	for _, m := range row.Members {
 		if m != gone && m.Verified && w.here(m.Node) {
 			left++
@@ -226,13 +226,13 @@ func (w *world) remove(row *messages.VolumeRow, at int, s replication.Step) {
 	}
 	for i := range w.workers {
 		if x := &w.workers[i]; x.Node != s.Node && w.here(x.Node) && !x.Draining {
-			able++
+			able[x.Machine()] = true
 		}
 	}
 	require.GreaterOrEqual(w.t, left, 1, "%v gives up the last copy of %v", s, row)
 	if gone.Verified {
 		wanted := tier.Wanted(w.tiers, model.Tier(row.Tier), 2)
-		require.GreaterOrEqual(w.t, left, min(wanted, able), "%v leaves too few copies of %v", s, row)
+		require.GreaterOrEqual(w.t, left, min(wanted, len(able)), "%v leaves too few copies of %v", s, row)
 	}
 	require.NotEqual(w.t, unreachable, w.worker(s.Node).State, "%v gives up a copy that may come back", s)
 	row.Members = slices.Delete(row.Members, at, at+1)

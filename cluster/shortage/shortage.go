@@ -26,10 +26,9 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 			out = append(out, copies(cluster, t, hosts, stay)...)
 		}
 	}
-	if cluster.Failover && grant.Has(license.Failover) && stay >= 2 && voters.Size(hosts, true) == 1 {
+	if cluster.Failover && grant.Has(license.Failover) && hosts == 2 && voters.Size(hosts, true) == 1 {
 		out = append(out, warning.NoFailover.Newf(
-			"no other node takes over by itself when the master fails: that needs workers on 3 hosts, and they are on "+
-				"%d; add a host", hosts))
+			"no other node takes over by itself when the master fails: that needs workers on 3 hosts, not 2; add a host"))
 	}
 	return out
 }

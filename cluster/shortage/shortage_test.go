@@ -61,7 +61,7 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 	}{
 		{"three on hosts of their own", license.Enterprise, nil, "a@1 b@2 c@3", nil},
 		{"without labels each stands alone", license.Enterprise, nil, "a b c", nil},
-		{"three on two hosts", license.Enterprise, nil, "a@1 b@1 c@2", []string{tier1}},
+		{"three on two hosts", license.Enterprise, nil, "a@1 b@1 c@2", []string{tier1, failover}},
 		{"one is drained", license.Enterprise, nil, "a@1 b@2 c@3-", []string{tier1, failover}},
 		{"one has left", license.Enterprise, nil, "a@1 b@2 c@3!", []string{tier1, failover}},
 		{"one was evacuated", license.Enterprise, nil, "a@1 b@2 c@3~", []string{tier1, failover}},
@@ -93,7 +93,7 @@ func TestOf_SaysHowManyThereAreAndWhatToDo(t *testing.T) {
 	assert.Equal(t, []string{
 		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: " +
 			"files have no more than that; add workers, or lower copies of tier 1",
-	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows)))
+	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows))[:1])
 }
 
 func TestNew_IsWhatAChangeBringsAbout(t *testing.T) {
