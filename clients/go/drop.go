@@ -32,10 +32,11 @@ func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64
 	}
 	_, err = c.GetVersion(ctx, path, version, discard{}, Resume{}, nil)
 	var why *model.Error
+	stranded := errors.As(err, &why) && why.Details[model.DetailReason] == model.ReasonStranded
 	switch {
 	case err == nil:
 		return "readable", nil
-	case !errors.As(err, &why) || why.Code != model.CodeCorrupt && why.Details[model.DetailReason] != model.ReasonStranded:
+	case !stranded && model.CodeOf(err) != model.CodeCorrupt:
 		return "", err
 	case dryRun:
 		return "", nil

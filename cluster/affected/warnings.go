@@ -23,7 +23,7 @@ var problems = [...]struct {
 }
 
 // Warnings returns the warnings about live data that is lost, stranded or damaged. Tier 3 can be rebuilt, so it has
-// warnings of its own, which are not critical.
+// separate warnings, which are not critical.
 func Warnings(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 	states := make(map[string]messages.WorkerState, len(s.Workers))
 	for i, node := range s.WorkerNodes {

@@ -11,7 +11,7 @@ import (
 // Candidate is what the ranking looks at.
 type Candidate struct {
 	Node     string
-	Host     string // failure domain; empty: a host of its own
+	Host     string // failure domain; empty: a separate host
 	RaftID   uint64
 	State    messages.WorkerState
 	Licensed bool

@@ -28,7 +28,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 	}
 	if cluster.Failover && grant.Has(license.Failover) && hosts == 2 && voters.Size(hosts, true) == 1 {
 		out = append(out, warning.NoFailover.Newf(
-			"no other node takes over by itself when the master fails: that needs workers on 3 hosts, not 2; add a host"))
+			"no other node takes over by itself when the master fails: that needs 3 hosts, and there are 2; add one"))
 	}
 	return out
 }

@@ -196,7 +196,7 @@ func grow(in Input, stay, left []uint64, candidates []election.Candidate, need i
 	next := slices.Concat(stay, chosen)
 	// A lost voter stays in the set until it has a replacement.
 	next = append(next, left[min(len(left), len(chosen)):]...)
-	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners have caught up, %d voters are replaced", need, len(left))}
+	return &Change{Voters: next, Cause: fmt.Sprintf("%d learners caught up, %d voters are replaced", need, len(left))}
 }
 
 // smaller shrinks the set if an operator has removed voters and there are too few replacements. Nothing else shrinks

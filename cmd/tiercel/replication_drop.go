@@ -14,7 +14,7 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// dropChecks is how many files are checked at once. Each check waits for a worker that is down.
+// dropChecks is how many files are checked concurrently. Each check waits for a worker that is down.
 const dropChecks = 64
 
 func (a *app) dropCommand() *command {
@@ -49,7 +49,7 @@ and files of other tiers are kept. With --output json there is one object on eac
 		switch {
 		case r.output == "json":
 		case d.files == 0:
-			fmt.Fprintln(a.stdout, "nothing to drop; 'tiercel replication files' lists the unreadable files of all tiers")
+			fmt.Fprintln(a.stdout, "nothing to drop; 'tiercel replication files' lists unreadable files of all tiers")
 		case yes:
 			fmt.Fprintln(a.stdout, "deleted "+total)
 		default:
@@ -120,14 +120,14 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 	}
 	err := group.Wait()
 	for _, f := range slices.DeleteFunc(done, func(f *dropped) bool { return f == nil }) {
-		verb := "keep (" + f.Kept + ")"
+		action := "keep (" + f.Kept + ")"
 		if f.Kept == "" {
-			verb, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
+			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
 		}
 		if d.r.output == "json" {
 			err = cmp.Or(err, json.NewEncoder(d.a.stdout).Encode(f))
 		} else {
-			fmt.Fprintf(d.a.stdout, "%s  %s  %s\n", verb, f.Tenant, affectedName(&f.AffectedFile))
+			fmt.Fprintf(d.a.stdout, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile))
 		}
 	}
 	return err

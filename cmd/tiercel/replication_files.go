@@ -50,7 +50,7 @@ deletes the unreadable files of tier 3.`,
 	return cmd
 }
 
-// onlyTenant returns --tenant for a verb that covers all tenants by default, and therefore ignores TIERCEL_TENANT.
+// onlyTenant returns --tenant for a command that covers all tenants by default, and so ignores TIERCEL_TENANT.
 func onlyTenant(c *command, r *remote) (string, error) {
 	if !c.Flags().Changed("tenant") || r.tenant == "" {
 		return "", nil

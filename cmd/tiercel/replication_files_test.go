@@ -10,10 +10,10 @@ func TestReplicationFiles_FollowsThePagesToTheirEnd(t *testing.T) {
 	c := newCLI(t)
 	c.server.Say("GET /cluster/replication/files",
 		said(`{"files":[],"next_cursor":"one"}`),
-		said(`{"files":[{"tenant":"acme","path":"/a b","tier":1,"version":7,"size_bytes":2048,"state":"lost","volume_ids":[3,`+
-			`4]}],"next_cursor":"two"}`),
-		said(`{"files":[{"tenant":"zeta","path":"/c","tier":3,"version":9,"size_bytes":1,"state":"damaged","volume_ids":[6]}],`+
-			`"next_cursor":""}`))
+		said(`{"files":[{"tenant":"acme","path":"/a b","tier":1,"version":7,"size_bytes":2048,"state":"lost",`+
+			`"volume_ids":[3,4]}],"next_cursor":"two"}`),
+		said(`{"files":[{"tenant":"zeta","path":"/c","tier":3,"version":9,"size_bytes":1,"state":"damaged",`+
+			`"volume_ids":[6]}],"next_cursor":""}`))
 	assert.Equal(t, `STATE TIER SIZE VERSION TENANT PATH
 lost 1 2.0 KiB 7 acme /a b
 damaged 3 1 B 9 zeta /c`, lines(c.must("replication", "files")))

@@ -78,7 +78,8 @@ func nameAffected(c *request.Call, warnings []api.Warning) {
 		for _, f := range reply.Files {
 			critical := model.Tier(f.Tier) != model.TierRebuildable
 			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
-				names = append(names, strings.TrimSuffix(f.Path+" of tenant "+f.Tenant, " of tenant "+model.DefaultTenant))
+				name := f.Path + " of tenant " + f.Tenant
+				names = append(names, strings.TrimSuffix(name, " of tenant "+model.DefaultTenant))
 			}
 		}
 		list := strings.Join(names[:min(len(names), namedFiles)], ", ")
