@@ -167,7 +167,9 @@ func (d *download) learnChecksum(ctx context.Context) error {
 
 // head makes one attempt to describe a version of a file.
 func (c *Client) head(ctx context.Context, op, path string, version uint64) (Info, error) {
-	resp, err := c.send(ctx, &call{op: op, method: http.MethodHead, path: "/files" + path, query: versionQuery(version)})
+	resp, err := c.send(ctx, &call{
+		op: op, method: http.MethodHead, path: "/files" + path, query: versionQuery(version),
+	})
 	if err != nil {
 		return Info{}, err
 	}

@@ -51,7 +51,8 @@ func Warnings(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 		}
 		if len(valuable) < len(tiers[i]) {
 			kind := warning.Kind{Code: p.kind.Code, Severity: warning.Warning, Command: "tiercel replication drop"}
-			out = append(out, kind.Newf("files of tier 3 (rebuildable) %s; %s, or delete the unreadable files with '%s'",
+			out = append(out, kind.Newf(
+				"files of tier 3 (rebuildable) %s; %s, or delete the unreadable files with '%s'",
 				p.cause, p.remedy, kind.Command))
 		}
 	}

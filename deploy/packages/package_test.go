@@ -46,7 +46,8 @@ func TestUnit_HasAnExposureOfAtMost15Of100(t *testing.T) {
 
 func TestUnit_TheTemplateDiffersOnlyInItsDisk(t *testing.T) {
 	common := func(unit string) string {
-		return run(t, "grep", "-Ev", "^(#|Description=|ExecStart=|StateDirectory)|=/srv/tiercel/%i$", "../systemd/"+unit)
+		return run(t, "grep", "-Ev", "^(#|Description=|ExecStart=|StateDirectory)|=/srv/tiercel/%i$",
+			"../systemd/"+unit)
 	}
 	require.Equal(t, common("tiercel.service"), common("tiercel@.service"))
 }
