@@ -230,14 +230,15 @@ func (c *Cluster) formed() error {
 	}
 	var list struct {
 		Workers []struct {
-			State, Role string
+			State, Role, Host string
 		}
 	}
 	if err := c.get(c.quick, c.Nodes[0], "/cluster/workers", &list); err != nil {
 		return err
 	}
-	healthy, voters := 0, 0
+	healthy, voters, hosts := 0, 0, make(map[string]bool)
 	for _, w := range list.Workers {
+		hosts[w.Host] = true
 		if w.State == "healthy" {
 			healthy++
 		}
@@ -246,9 +247,9 @@ func (c *Cluster) formed() error {
 		}
 	}
 	wanted := 1
-	if len(c.Nodes) >= 5 {
+	if min(len(c.Nodes), len(hosts)) >= 5 {
 		wanted = 5
-	} else if len(c.Nodes) >= 3 {
+	} else if min(len(c.Nodes), len(hosts)) >= 3 {
 		wanted = 3
 	}
 	if healthy < len(c.Nodes) || voters < wanted {

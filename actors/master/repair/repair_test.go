@@ -256,7 +256,7 @@ func TestRepair_LogsWhatTheOnlyHolderHasLostAndNothingElse(t *testing.T) {
 			for _, m := range row.Members {
 				m.Verified = false
 			}
-			y.World.Run(3 * time.Second)
+			y.World.RunUntil(func() bool { return len(y.orders["w-1"]) > 0 }, time.Minute) // idle plans are rare
 			require.NotEmpty(t, y.orders["w-1"], "it is told to settle its copy")
 			r := tc.reply
 			r.Header, r.Volume, r.Node, r.Generation, r.ReplicaGen = &messages.Header{}, 1, "w-1", 1, 10
