@@ -13,7 +13,7 @@ import (
 	"tiercel/httpapi/request"
 )
 
-// The parts of the dashboard. "make dashboard" makes those in dist of the sources beside it.
+// The parts of the dashboard. "make dashboard" builds the files in dashboard/dist from dashboard/src.
 var (
 	//go:embed dashboard/index.html
 	dashboardFrame string

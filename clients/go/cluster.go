@@ -34,8 +34,8 @@ func (c *Client) Worker(ctx context.Context, id string) (api.Worker, error) {
 	return get[api.Worker](ctx, c, "workers", below("/cluster/workers", id), nil)
 }
 
-// RemoveWorker takes a worker out of the cluster for good. It is refused with conflict while
-// the worker has the only copy of anything; with force that content is lost.
+// RemoveWorker permanently removes a worker from the cluster. It fails with conflict if the worker holds the only
+// copy of any data, unless force is set, in which case that data is lost.
 func (c *Client) RemoveWorker(ctx context.Context, id string, force bool) error {
 	o := order{op: "remove " + id, method: http.MethodDelete, path: below("/cluster/workers", id)}
 	if force {
@@ -50,7 +50,7 @@ func (c *Client) Master(ctx context.Context) (api.Master, error) {
 	return get[api.Master](ctx, c, "master", "/cluster/master", nil)
 }
 
-// Promote asks for a worker to become master. It takes the lead a moment later.
+// Promote requests a leadership transfer to a worker. The transfer completes shortly after the call returns.
 func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, error) {
 	return doJSON[api.Promotion](ctx, c, order{
 		op: "promote " + worker, method: http.MethodPost, path: "/cluster/master/promote",
@@ -58,14 +58,14 @@ func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, err
 	})
 }
 
-// Init founds a cluster of the nodes that wait for one, unless there is one. It may be called again after any error.
+// Init bootstraps a cluster from the waiting nodes, unless one already exists. It is safe to retry after any error.
 func (c *Client) Init(ctx context.Context) (api.Founding, error) {
 	return doJSON[api.Founding](ctx, c, order{
 		op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true,
 	})
 }
 
-// ReleaseBrake lets mass repair go on although many workers are missing.
+// ReleaseBrake releases the storm brake, so that repair proceeds even though many workers are unreachable.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
 	_, err := doJSON[struct{}](ctx, c, order{
 		op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release",

@@ -31,7 +31,7 @@
 // response as no_master, unless Options.AllowStale is set. Status, Workers, Jobs and Events always return it, with the
 // field Unchecked set.
 //
-// With several servers the next attempt goes at once to another one; there is a pause only
+// With several servers, the client retries immediately on another one and backs off only
 // when all have failed. All calls then stay with the server that answers. With Options.Learn
 // a client that is in use for a while learns the other nodes of the cluster from the first.
 // The token goes only to servers that Options.Server names, or that one of them named, over

@@ -230,7 +230,7 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 	return f
 }
 
-// waitsForMaster reports whether a call is repeated until there is a master. Management calls fail at once instead,
+// waitsForMaster reports whether a call is retried until there is a master. Management calls fail immediately,
 // because an operator needs to know that there is none.
 func (k *call) waitsForMaster() bool {
 	for _, managing := range []string{"/cluster/", "/tiers", "/quotas", "/license"} {

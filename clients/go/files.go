@@ -115,7 +115,7 @@ func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrit
 }
 
 func (c *Client) transferOnServer(
-	ctx context.Context, timeout time.Duration, verb, route, from, to string, overwrite bool,
+	ctx context.Context, timeout time.Duration, action, route, from, to string, overwrite bool,
 ) error {
 	if err := model.CheckStoredPath(from); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (c *Client) transferOnServer(
 	if err := model.CheckPath(to); err != nil {
 		return err
 	}
-	k := &call{op: verb + " " + from, method: http.MethodPost, path: route}
+	k := &call{op: action + " " + from, method: http.MethodPost, path: route}
 	if err := k.carryJSON(api.Relocation{From: from, To: to, Overwrite: overwrite}); err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ type Resume struct {
 }
 
 // Get writes the content at path to sink and returns when all of it is there and its checksum agrees. After a broken
-// connection it goes on where it stopped, provided that the file is still the same version. progress, if not nil,
+// connection it resumes the download, provided that the file's version has not changed. progress, if not nil,
 // receives the number of bytes written. A negative number undoes bytes that a restart discarded.
 func (c *Client) Get(ctx context.Context, path string, sink Sink, from Resume, progress func(int64)) (Info, error) {
 	return c.GetVersion(ctx, path, 0, sink, from, progress)

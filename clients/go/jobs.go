@@ -74,8 +74,8 @@ func (c *Client) Job(ctx context.Context, id string) (api.Job, error) {
 }
 
 // ChangeJob tells a job to pause, resume or cancel, and returns it.
-func (c *Client) ChangeJob(ctx context.Context, id, verb string) (api.Job, error) {
+func (c *Client) ChangeJob(ctx context.Context, id, action string) (api.Job, error) {
 	return doJSON[api.Job](ctx, c, order{
-		op: verb + " job " + id, method: http.MethodPost, path: below("/cluster/jobs", id, verb),
+		op: action + " job " + id, method: http.MethodPost, path: below("/cluster/jobs", id, action),
 	})
 }

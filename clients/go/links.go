@@ -43,9 +43,9 @@ func (c *Client) SetLink(ctx context.Context, name string, change api.LinkChange
 
 // ChangeLink tells a link to pause, resume, compare, switch or promote, and returns it. A comparison or a switch that
 // takes more than a few seconds continues while Comparing or Switching is set.
-func (c *Client) ChangeLink(ctx context.Context, name, verb string) (api.Link, error) {
+func (c *Client) ChangeLink(ctx context.Context, name, action string) (api.Link, error) {
 	return doJSON[api.Link](ctx, c, order{
-		op: verb + " link " + name, method: http.MethodPost, path: below(linksPath, name, verb),
+		op: action + " link " + name, method: http.MethodPost, path: below(linksPath, name, action),
 	})
 }
 

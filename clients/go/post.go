@@ -85,7 +85,7 @@ func (r *watched) Read(p []byte) (int, error) {
 }
 
 // classifyOutcome reads the outcome of a batch: the indexes of the files to send again with the last
-// reason, and the files that are refused for good.
+// reason, and the files that were rejected permanently.
 func (c *Client) classifyOutcome(
 	k *call, b *batch, items []api.BatchItem,
 ) (rest []int, refused []FileError, last *model.Error) {

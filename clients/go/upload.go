@@ -27,8 +27,8 @@ type part struct {
 	crc  uint32
 }
 
-// BeginUpload begins an upload, or resumes the one that is under way with the same path and key. An empty key always
-// begins a new one. It returns a conflict if the upload under way has another tier, type or metadata.
+// BeginUpload begins an upload, or resumes the unfinished upload with the same path and key. An empty key always
+// begins a new one. It returns a conflict if the unfinished upload has a different tier, type or metadata.
 func (c *Client) BeginUpload(ctx context.Context, path, key string, o PutOptions) (*Upload, error) {
 	k, err := putCall(path, o)
 	if err != nil {
@@ -125,7 +125,7 @@ func (c *Client) AbortUpload(ctx context.Context, id string) error {
 	return c.delete(ctx, &call{op: "abort the upload", method: http.MethodDelete, path: below("/uploads", id)})
 }
 
-// Uploads yields the tenant's uploads that are under way. It ends after an error.
+// Uploads yields the tenant's unfinished uploads. It stops after an error.
 func (c *Client) Uploads(ctx context.Context) iter.Seq2[api.Upload, error] {
 	return Pages(func(cursor string) ([]api.Upload, string, error) {
 		page, err := get[api.UploadList](ctx, c, "list uploads", "/uploads", given("cursor", cursor))

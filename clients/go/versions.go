@@ -41,7 +41,7 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 	})
 }
 
-// Rollback makes old versions current again: all at one moment, or none. api.Rollback has the limits.
+// Rollback restores old versions atomically. See api.Rollback for the limits.
 func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
 	_, err := doJSON[struct{}](ctx, c, order{
 		op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps},
@@ -49,8 +49,8 @@ func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
 	return err
 }
 
-// DeleteVersion removes a version or a delete marker for good; not_found if there is none. If it was the newest of its
-// path, the one before it becomes current.
+// DeleteVersion permanently removes a version or a delete marker. It returns not_found if there is none. If it was the
+// newest version of its path, the previous one becomes current.
 func (c *Client) DeleteVersion(ctx context.Context, path string, version uint64) error {
 	return c.remove(ctx, path, given("version", strconv.FormatUint(version, 10)))
 }

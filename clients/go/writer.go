@@ -43,7 +43,7 @@ type Writer struct {
 	c     *Client
 	ctx   context.Context
 	o     WriterOptions
-	slots chan struct{} // one for each request under way
+	slots chan struct{} // one for each in-flight request
 
 	mu       sync.Mutex
 	changed  *sync.Cond
@@ -129,7 +129,7 @@ func (w *Writer) Add(path string, content []byte) error {
 	return nil
 }
 
-// reserve waits until there is room for a file, and no other version of it is under way.
+// reserve waits until there is room for a file and no other write to its path is in flight.
 func (w *Writer) reserve(path string, size int64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -216,7 +216,7 @@ func (w *Writer) putAlone(path string, content []byte) {
 	w.done([]batchFile{{path: path, size: int64(len(content))}}, failed, nil)
 }
 
-// done notes the outcome of files that were under way.
+// done records the results of in-flight files.
 func (w *Writer) done(files []batchFile, failed []FileError, broken error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

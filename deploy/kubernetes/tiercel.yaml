@@ -176,7 +176,7 @@ spec:
             capabilities: {drop: [ALL]}
           args:
             - server
-            # A subdirectory, because some kinds of volumes have files of their own at the top.
+            # A subdirectory, because the root of some volume types is not empty.
             - --data-dir=/var/lib/tiercel/data
             - --disk-type=auto
             - --http=0.0.0.0:8880

@@ -13,7 +13,7 @@ groups:
         annotations:
           summary: The cluster has no master, so writes wait and then fail.
           description: >-
-            Run 'tiercel status' to see which voters are missing, and start them. If they are lost for good, see
+            Run 'tiercel status' to see which voters are missing, and start them. If they cannot be started, see
             docs/operations/recover.md.
 
       - alert: TiercelAllNodesDown
@@ -150,7 +150,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: All copies of some files of tier {{ $labels.tier }} are on workers that are away.
+          summary: All copies of some files of tier {{ $labels.tier }} are on unreachable workers.
           description: Start those workers. 'tiercel replication files --state stranded' names the files.
 
       - alert: TiercelContentLost
@@ -176,7 +176,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Many workers are missing, and the storm brake holds their repair back.
-          description: Start them. If they are gone for good, run 'tiercel workers release-brake'.
+          description: Start them. If they will not return, run 'tiercel workers release-brake'.
 
       - alert: TiercelArchiveLags
         expr: max by (job) (last_over_time(tiercel_cluster_archive_lag_seconds[2m])) > 300

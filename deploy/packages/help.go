@@ -21,7 +21,7 @@ const manualHead = `.TH TIERCEL 1 %s "Tiercel %s"
 tiercel \- ` + summary + `
 .SH SYNOPSIS
 .B tiercel
-.I verb
+.I command
 .RI [ flags ]
 .RI [ arguments ]
 .SH DESCRIPTION
@@ -66,25 +66,25 @@ func (r release) writeHelp(dir string) error {
 	return os.WriteFile(filepath.Join(dir, "manual"), manual.Bytes(), 0o644)
 }
 
-// describe writes the help of a verb, and of all verbs below it, as roff.
-func (r release) describe(w io.Writer, verb []string) error {
-	help, err := r.output(slices.Concat(verb, []string{"--help"})...)
+// describe writes the help of a command, and of all commands below it, as roff.
+func (r release) describe(w io.Writer, command []string) error {
+	help, err := r.output(slices.Concat(command, []string{"--help"})...)
 	if err != nil {
 		return err
 	}
-	if len(verb) > 0 {
-		fmt.Fprintf(w, ".SS tiercel %s\n", escape(strings.Join(verb, " ")))
+	if len(command) > 0 {
+		fmt.Fprintf(w, ".SS tiercel %s\n", escape(strings.Join(command, " ")))
 	}
 	about, usage, ok := strings.Cut(help, "\nUsage:\n")
 	if !ok {
-		return errors.New("no usage in the help of tiercel " + strings.Join(verb, " "))
+		return errors.New("no usage in the help of tiercel " + strings.Join(command, " "))
 	}
 	writeText(w, about)
 	var below []string
 	for section := range strings.SplitSeq("Usage:\n"+usage, "\n\n") {
 		title, body, _ := strings.Cut(section, "\n")
 		switch {
-		case strings.HasPrefix(title, `Use "`): // points to the help of the verbs that follow
+		case strings.HasPrefix(title, `Use "`): // points to the help of the commands that follow
 		case strings.HasSuffix(title, "Flags:"):
 			writeList(w, title, body)
 		case slices.Contains([]string{"Usage:", "Aliases:", "Examples:"}, title), strings.HasPrefix(title, " "):
@@ -93,11 +93,11 @@ func (r release) describe(w io.Writer, verb []string) error {
 			below = append(below, writeList(w, title, body)...)
 		}
 	}
-	if len(verb) == 0 {
-		fmt.Fprintln(w, ".SH VERBS")
+	if len(command) == 0 {
+		fmt.Fprintln(w, ".SH COMMANDS")
 	}
 	for _, name := range below {
-		if err := r.describe(w, slices.Concat(verb, []string{name})); err != nil {
+		if err := r.describe(w, slices.Concat(command, []string{name})); err != nil {
 			return err
 		}
 	}
@@ -119,7 +119,7 @@ func writeText(w io.Writer, text string) {
 	}
 }
 
-// writeList writes a table of flags or verbs, and returns its first column.
+// writeList writes a table of flags or commands, and returns its first column.
 func writeList(w io.Writer, title, body string) (names []string) {
 	writeText(w, title)
 	gap := " "

@@ -57,7 +57,7 @@ func inBatches(ctx context.Context, c *tiercel.Client, vectors int64, workers, b
 	return w.Close()
 }
 
-// oneByOne stores each vector with a request of its own.
+// oneByOne stores each vector with a separate request.
 func oneByOne(ctx context.Context, c *tiercel.Client, vectors int64, workers int) error {
 	var next atomic.Int64
 	var all sync.WaitGroup

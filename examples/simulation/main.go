@@ -17,7 +17,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// counter adds one for each request and answers when the sum is durable. One write is under way at a time; requests
+// counter adds one for each request and answers when the sum is durable. Only one write is in flight at a time; requests
 // that arrive meanwhile share the next.
 type counter struct {
 	file    vfs.File

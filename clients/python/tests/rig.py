@@ -15,7 +15,7 @@ import tiercel
 
 BINARY = os.environ.get("TIERCEL") or os.path.join(os.path.dirname(__file__), "../../../bin/tiercel")
 PATIENCE_SECONDS = 180
-# With a capacity of its own, a node does not care which share of this machine's disk is used.
+# An explicit capacity makes the node independent of how full this machine's disk is.
 SERVER_ENV = {**os.environ, "TIERCEL_CAPACITY": "4GiB"}
 
 

@@ -1,8 +1,8 @@
 """Requests that are repeated until they are answered, at one server after the other.
 
-A request is sent again only where doing it twice is the same as doing it once, or where the first attempt certainly did
-nothing. The next attempt goes to the next server at once; when all have failed there is a pause, of at least what
-Retry-After asks for. After `patience` seconds without success the last error is raised.
+A request is retried only if it is idempotent, or if the first attempt certainly had no effect. The client tries the
+next server immediately. When all servers have failed, it backs off for at least the time given in
+Retry-After. After `patience` seconds without success the last error is raised.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ MAX_ERROR_BYTES = 16 << 20  # a batch that ended early lists its items before th
 
 @dataclass
 class Settings:
-    """What a client needs to make its connections again, in another process for example."""
+    """The settings that a client needs to reconnect, for example in another process."""
 
     servers: List[str]
     token: str
@@ -181,7 +181,7 @@ class Calls:
             ) from e
         except socket.timeout as e:  # TimeoutError since Python 3.10
             raise _Failed(
-                DeadlineExceeded(f"{server} did not go on for {timeout:g} seconds"), again=True, ambiguous=True
+                DeadlineExceeded(f"{server} made no progress for {timeout:g} seconds"), again=True, ambiguous=True
             ) from e
         except OSError as e:
             if isinstance(e, SourceError):

@@ -110,7 +110,7 @@ def _header(path: str, data: bytes) -> Any:
 
 
 def _fill(calls: Calls, paths: List[str], out: np.ndarray, header: bytes, size: int) -> None:
-    """Reads files into the rows of out. Usually all have the same header, and numpy copies them at once."""
+    """Reads files into the rows of out. If all have the same header, as is usual, numpy copies them in bulk."""
     import numpy as np
 
     answer = _ask(calls, paths, whole=True)

@@ -18,7 +18,7 @@ from urllib.parse import urlsplit
 from .errors import InvalidArgument
 
 CONNECT_SECONDS = 10.0
-PIECE = 1 << 20  # of a body; the timeout of a socket is for all that is sent at once
+PIECE = 1 << 20  # bytes of a body per send call, because the socket timeout applies to a whole call
 IDLE_SECONDS = 60.0  # a server closes an idle connection after two minutes
 
 

@@ -36,7 +36,7 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """Waits for what is under way, and closes the connections."""
+        """Waits for in-flight calls and closes the connections."""
         await asyncio.get_running_loop().run_in_executor(None, self._pool.shutdown)
         self.sync.close()
 

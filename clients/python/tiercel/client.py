@@ -158,7 +158,7 @@ class Client:
         if_match: Optional[str] = None,
         if_none_match: Optional[str] = None,
     ) -> Upload:
-        """Begins an upload in parts, or resumes the one that is under way with the same path and key.
+        """Begins an upload in parts, or resumes the unfinished upload with the same path and key.
 
         Raises Conflict if that one has another tier, type or metadata. The conditions are judged by `complete`.
         """
@@ -172,7 +172,7 @@ class Client:
         return upload_file(self, path, source, options)
 
     def uploads(self) -> Iterator[Dict[str, Any]]:
-        """Yields the uploads that are under way: upload_id, path, tier, started_at and size_bytes of each."""
+        """Yields the unfinished uploads: upload_id, path, tier, started_at and size_bytes of each."""
         for page in self._pages({}, "/uploads"):
             yield from page["uploads"]
 

@@ -87,7 +87,7 @@ class Writer:
         """Stores `data`, bytes or a numpy array, as `name` below the writer's prefix. Returns before it is stored.
 
         With `wait=False` it returns False, and has done nothing, if it would have to wait."""
-        if self._forks != _forks:  # before the lock, which may be held for good in a child
+        if self._forks != _forks:  # checked before locking: a forked child may inherit a held lock
             raise RuntimeError("this writer belongs to the process that made it; make another one after a fork")
         number = _TIERS.get(tier, 0)
         if not number and tier is not None:
@@ -126,7 +126,7 @@ class Writer:
         return True
 
     def _add_large(self, name: str, data: bytes, tier: Optional[Tier]) -> None:
-        """Stores what fits into no batch, at once and by itself."""
+        """Immediately stores a file that is too large for a batch, in a separate request."""
         with self._changed:
             self._check()
             if name in self._names:
@@ -202,7 +202,7 @@ class Writer:
             self._changed.notify_all()
 
     def _drain(self) -> None:
-        """Waits until nothing is under way."""
+        """Waits until no request is in flight."""
         self._check()
         self._finish()
 

@@ -78,7 +78,7 @@ func (d *drill) roll() {
 	stop := d.service.write(d.t)
 	handedOver := func(p *pod) bool { return strings.Contains(p.log(), "the lead was handed over") }
 	for round := 0; !slices.ContainsFunc(d.pods, handedOver); round++ {
-		require.Less(d.t, round, 3, "no master has handed the lead over")
+		require.Less(d.t, round, 3, "no master transferred leadership")
 		for i := range slices.Backward(d.pods) {
 			d.terminate(i)
 			d.start(i)

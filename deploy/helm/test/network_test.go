@@ -31,7 +31,7 @@ func shell(t *testing.T, format string, args ...any) {
 func newNetwork(t *testing.T) *network {
 	for _, kind := range []string{"mnt", "net"} {
 		require.NotEqual(t, must(os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", os.Getppid(), kind))),
-			must(os.Readlink("/proc/self/ns/"+kind)), "the drill needs namespaces of its own; run 'make kubernetes'")
+			must(os.Readlink("/proc/self/ns/"+kind)), "the drill must run in private namespaces; run 'make kubernetes'")
 	}
 	shell(t, `mount -t tmpfs none /run; ip link set lo up
 		ip link add name pods address 02:00:00:00:00:01 type bridge; ip addr add %s/16 dev pods; ip link set pods up`,

@@ -68,19 +68,19 @@ export async function fill(fields, within = page) {
 }
 
 /** Confirms the open dialog. As a user would, it tries again while the cluster refuses, for example in an election. */
-export async function confirm(verb, fields = {}) {
+export async function confirm(confirmLabel, fields = {}) {
   await fill(fields, dialog());
   await eventually(async () => {
-    await click(verb, dialog());
+    await click(confirmLabel, dialog());
     await gone(page.locator("dialog [aria-busy=true]"));
     assert.deepEqual(await dialog().getByRole("alert").allInnerTexts(), []);
   });
 }
 
 /** Clicks a button and confirms its dialog. */
-export async function act(name, verb, fields, within) {
+export async function act(name, confirmLabel, fields, within) {
   await click(name, within);
-  await confirm(verb, fields);
+  await confirm(confirmLabel, fields);
 }
 
 /** Clicks a button that acts at once, until its outcome is the expected one. */

@@ -79,7 +79,7 @@ test("a drain has a preview, and its job is paused, resumed and cancelled", asyn
   await fill({ Filter: "paused" });
   await gone(row("Cancelled"));
   await page.getByRole("link", { name: /^Drain/ }).click();
-  await card("Set aside").waitFor();
+  await card("Skipped volumes").waitFor();
   await check("job");
   await press("Resume", /is running/);
   await act("Cancel", "Cancel the job");

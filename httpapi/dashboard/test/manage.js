@@ -105,7 +105,7 @@ test("a link is added, steered and removed", async () => {
   await check("links");
   await press("Pause", /is paused/);
   await press("Resume", /is resumed/);
-  await press("Compare", /The comparison (is under way|found)/);
+  await press("Compare", /The comparison (is in progress|found)/);
   await act("Switch", "Switch");
   await see("This cluster is the target");
   await act("Promote", "Promote");

@@ -49,7 +49,7 @@ spec:
           {{- include "tiercel.container" . | nindent 10 }}
           args:
             - server
-            # A subdirectory, because some kinds of volumes have files of their own at the top.
+            # A subdirectory, because the root of some volume types is not empty.
             - --data-dir=/var/lib/tiercel/data
             - --disk-type={{ .Values.persistence.diskType }}
             - --http=0.0.0.0:8880

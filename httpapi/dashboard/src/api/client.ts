@@ -15,7 +15,7 @@ export class ApiError extends Error {
 
 export const hasCode = (error: unknown, code: ApiError["code"]) => error instanceof ApiError && error.code === code;
 
-/** A proxy may serve the node below a path of its own. */
+/** A proxy may serve the node under a path prefix. */
 export const root = new URL(".", location.origin + location.pathname).href.slice(0, -1);
 
 // A browser does not tell a page why a connection has failed.

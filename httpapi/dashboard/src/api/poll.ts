@@ -6,7 +6,7 @@ import type { Request, Route } from "./types";
 const overdueMs = 6000;
 const changes = signal(0);
 
-/** Makes all polls ask again now. */
+/** Refreshes all polled data immediately. */
 export const refresh = () => void changes.value++;
 
 /** The last answer with its time. If there is an error, too, the answer is stale. */

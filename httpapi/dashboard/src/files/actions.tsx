@@ -10,7 +10,7 @@ import { directoryOf, nameOf, type FileRef } from "./paths";
 export const remove = ({ tenant, path }: FileRef, etag: string): Question => ({
   title: `Delete ${nameOf(path)}`,
   text: `${visible(path)} of the tenant ${tenant} can be restored only if its directory keeps versions.`,
-  verb: "Delete",
+  confirmLabel: "Delete",
   danger: true,
   async run() {
     await call("delete", "/files/{path}", { tenant, id: path, headers: { "If-Match": etag } });
@@ -19,22 +19,22 @@ export const remove = ({ tenant, path }: FileRef, etag: string): Question => ({
   },
 });
 
-export const relocate = ({ tenant, path }: FileRef, verb: "move" | "copy"): Question => ({
-  title: `${words(verb)} ${nameOf(path)}`,
+export const relocate = ({ tenant, path }: FileRef, action: "move" | "copy"): Question => ({
+  title: `${words(action)} ${nameOf(path)}`,
   body: (
     <>
       <Field name="to" label="New path" value={path} required />
       <Check name="overwrite">Replace a file that has this path</Check>
     </>
   ),
-  verb: words(verb),
+  confirmLabel: words(action),
   async run(values, closed) {
-    await call("post", `/${verb}`, {
+    await call("post", `/${action}`, {
       tenant,
       body: { from: path, to: values("to"), overwrite: !!values("overwrite") },
     });
     if (!closed.aborted) go("files", { tenant, path: values("to") });
-    return `The file is ${verb === "move" ? "moved" : "copied"}.`;
+    return `The file is ${action === "move" ? "moved" : "copied"}.`;
   },
 });
 
@@ -63,7 +63,7 @@ async function moveToTier(
 export const retier = ({ tenant, path }: FileRef, tier: number): Question => ({
   title: `Change the tier of ${nameOf(path)}`,
   body: <Field name="tier" label="Tier" value={tier} options={tierOptions} />,
-  verb: "Move",
+  confirmLabel: "Move",
   run: (values, closed) => moveToTier(tenant, { path }, values, closed),
 });
 
@@ -77,6 +77,6 @@ export const retierPrefix = (): Question => ({
       <Field name="tier" label="Tier" options={tierOptions} />
     </>
   ),
-  verb: "Move",
+  confirmLabel: "Move",
   run: (values, closed) => moveToTier(values("tenant"), { prefix: values("prefix") }, values, closed),
 });

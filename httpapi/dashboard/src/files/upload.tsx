@@ -82,7 +82,7 @@ export function chooseFiles(tenant: string, directory: string): Question {
         <Check name="replace">Replace files that exist</Check>
       </>
     ),
-    verb: "Upload",
+    confirmLabel: "Upload",
     async run(values) {
       const prefix = absolute(values("directory")).replace(/\/?$/, "/");
       const headers = {

@@ -15,7 +15,7 @@ const daySeconds = 86_400;
 const restore = (tenant: string, { path, version }: Version): Question => ({
   title: `Restore ${nameOf(path)}`,
   text: `The content of version ${version} becomes the current one, as a new version.`,
-  verb: "Restore",
+  confirmLabel: "Restore",
   run: () =>
     call("post", "/rollback", { tenant, body: { steps: [{ path, version }] } }).then(() => "The version is restored."),
 });
@@ -23,7 +23,7 @@ const restore = (tenant: string, { path, version }: Version): Question => ({
 const erase = (tenant: string, { path, version }: Version): Question => ({
   title: `Erase version ${version} of ${nameOf(path)}`,
   text: "This cannot be undone.",
-  verb: "Erase",
+  confirmLabel: "Erase",
   danger: true,
   run: () =>
     call("delete", "/files/{path}", { tenant, id: path, query: { version } }).then(() => "The version is erased."),
@@ -94,7 +94,7 @@ export function Versioning({ tenant, path }: FileRef) {
         />
       </>
     ),
-    verb: "Save",
+    confirmLabel: "Save",
     async run(values) {
       const state = values("state") as Schema<"VersioningChange">["state"];
       const keep_seconds = state === "off" ? undefined : Math.round((parseNumber(values("days")) ?? 0) * daySeconds);

@@ -39,7 +39,7 @@ const rebalance = async (): Promise<Question> => ({
       <Limit />
     </>
   ),
-  verb: "Start",
+  confirmLabel: "Start",
   run: (values) =>
     call("post", "/cluster/rebalance", {
       body: { bandwidth_limit_bytes_per_second: parseBytes(values("limit")) },
@@ -50,7 +50,7 @@ const scrub = (): Question => ({
   title: "Scrub",
   text: "Every worker reads and checks its copies. Damaged copies are repaired.",
   body: <Limit />,
-  verb: "Start",
+  confirmLabel: "Start",
   run: (values) =>
     call("post", "/cluster/scrub", { body: { bandwidth_limit_bytes_per_second: parseBytes(values("limit")) } }).then(
       started,
@@ -60,12 +60,12 @@ const scrub = (): Question => ({
 function JobActions({ job }: { job: Job }) {
   if (!may.manage || !active(job)) return null;
   const id = job.job_id;
-  const steer = (verb: "pause" | "resume" | "cancel") =>
-    call("post", `/cluster/jobs/{id}/${verb}`, { id }).then(({ state }) => `Job ${id} is ${state}.`);
+  const steer = (action: "pause" | "resume" | "cancel") =>
+    call("post", `/cluster/jobs/{id}/${action}`, { id }).then(({ state }) => `Job ${id} is ${state}.`);
   const cancel = (): Question => ({
     title: `Cancel ${job.kind} ${id}`,
     text: "The job ends. What it has done stays done.",
-    verb: "Cancel the job",
+    confirmLabel: "Cancel the job",
     danger: true,
     run: () => steer("cancel"),
   });
@@ -130,7 +130,7 @@ function AllJobs() {
               }
               rows={jobs.filter(matches).sort((a, b) => Number(active(b)) - Number(active(a)))}
               rowKey={(job) => job.job_id}
-              group={(job) => (active(job) ? "Under way" : "Ended")}
+              group={(job) => (active(job) ? "In progress" : "Finished")}
               columns={[
                 [
                   "Job",
@@ -187,13 +187,13 @@ function JobPage({ id }: { id: string }) {
                 }}
               />
             </Card>
-            <Card title="Moves under way">
+            <Card title="Moves in progress">
               <Moves moves={job.moves} empty="No copy is moving." />
             </Card>
-            <Card title="Set aside">
+            <Card title="Skipped volumes">
               <Table
-                label="Volumes that were set aside"
-                empty="The job has left nothing out."
+                label="List of skipped volumes"
+                empty="The job has not skipped any volume."
                 rows={job.quarantined}
                 columns={[
                   ["Volume", (q) => q.volume_id],

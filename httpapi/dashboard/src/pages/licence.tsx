@@ -8,7 +8,7 @@ const install = (): Question => ({
   title: "Install a licence",
   text: "The cluster checks the signature, and then replaces its present licence.",
   body: <Field name="text" label="Text of the licence" rows={10} required placeholder="TIERCEL LICENSE 1" />,
-  verb: "Install",
+  confirmLabel: "Install",
   async run(values) {
     const { level } = await call("put", "/license", { body: `${values("text").trim()}\n` });
     return `The licence is installed. The level is ${level}.`;

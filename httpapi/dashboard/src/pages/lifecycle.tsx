@@ -57,7 +57,7 @@ async function confirmSave(tenant: string, body: Rule): Promise<Question> {
     title: `Save the rule of ${covers(body.prefix)}`,
     text: "It also applies to the files that exist. Nothing has been changed yet.",
     body: <Facts of={{ Rule: actionsOf(body), ...(old && { Replaces: actionsOf(old) }), ...factsOf(effect) }} />,
-    verb: "Save",
+    confirmLabel: "Save",
     danger: effect.expired.files + effect.versions.files > 0,
     run: () => call("put", "/lifecycle", { tenant, body }).then(() => "The rule is saved."),
   };
@@ -100,7 +100,7 @@ const edit = (tenant: string, rule?: Rule): Question => ({
       </Check>
     </>
   ),
-  verb: "Preview",
+  confirmLabel: "Preview",
   run: (values) => confirmSave(tenant, ruleOf(rule?.prefix ?? values("prefix"), values)),
 });
 
@@ -110,7 +110,7 @@ async function confirmRemove(tenant: string, { prefix }: Rule): Promise<Question
     title: `Remove the rule of ${covers(prefix)}`,
     text: "The remaining rules then have this effect on its files.",
     body: <Facts of={factsOf(effect)} />,
-    verb: "Remove",
+    confirmLabel: "Remove",
     danger: true,
     run: () => call("delete", "/lifecycle", { tenant, query: { prefix } }).then(() => "The rule is removed."),
   };

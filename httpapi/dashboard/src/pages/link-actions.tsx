@@ -52,7 +52,7 @@ export const addLink = (): Question => ({
       <Connection />
     </>
   ),
-  verb: "Try the connection",
+  confirmLabel: "Try the connection",
   async run(values) {
     const body = {
       name: values("name"),
@@ -67,7 +67,7 @@ export const addLink = (): Question => ({
       title: `Add the link ${body.name}`,
       text: `The other cluster answers. ${plural(amount.files, "file")} with ${bytes(amount.bytes)} will be copied.`,
       body: body.mode === "one_way" && <p>The other cluster will refuse writes to the linked directories.</p>,
-      verb: "Add",
+      confirmLabel: "Add",
       run: () => call("post", "/cluster/links", { body }).then(() => "The link is added."),
     };
   },
@@ -76,7 +76,7 @@ export const addLink = (): Question => ({
 const change = (link: Link): Question => ({
   title: `Change the link ${link.name}`,
   body: <Connection link={link} />,
-  verb: "Save",
+  confirmLabel: "Save",
   async run(values) {
     const body = { ...(link.endpoints.length > 0 && peerOf(values)), ...limitOf(values) };
     await call("put", "/cluster/links/{name}", { id: link.name, body });
@@ -84,33 +84,33 @@ const change = (link: Link): Question => ({
   },
 });
 
-const steer = (link: Link, verb: "pause" | "resume" | "compare" | "switch" | "promote") =>
-  call("post", `/cluster/links/{name}/${verb}`, { id: link.name });
+const steer = (link: Link, action: "pause" | "resume" | "compare" | "switch" | "promote") =>
+  call("post", `/cluster/links/{name}/${action}`, { id: link.name });
 
 async function compare(link: Link) {
   const { comparing, comparison } = await steer(link, "compare");
-  if (comparing || !comparison) return "The comparison is under way.";
+  if (comparing || !comparison) return "The comparison is in progress.";
   return `The comparison found ${plural(comparison.differences, "difference")}.`;
 }
 
 const reverse = (link: Link): Question => ({
   title: `Switch the roles of ${link.name}`,
   text: "The source stops taking writes, sends what is left, and becomes the target. Nothing is lost.",
-  verb: "Switch",
+  confirmLabel: "Switch",
   danger: true,
-  run: () => steer(link, "switch").then(({ switching }) => `The switch is ${switching ? "under way" : "done"}.`),
+  run: () => steer(link, "switch").then(({ switching }) => `The switch is ${switching ? "in progress" : "complete"}.`),
 });
 
 const promote = (link: Link): Question => ({
   title: `Make this cluster the source of ${link.name}`,
-  text: "Do this only if the other cluster is lost. This one takes writes at once.",
+  text: "Do this only if the other cluster is lost. This cluster will accept writes immediately.",
   body: (
     <p>
       {link.complete_until ? `Changes after ${time(link.complete_until)}` : "The copy is not complete, so any file"} may
       be missing.
     </p>
   ),
-  verb: "Promote",
+  confirmLabel: "Promote",
   danger: true,
   run: () => steer(link, "promote").then(() => "This cluster is the source now."),
 });
@@ -118,7 +118,7 @@ const promote = (link: Link): Question => ({
 const remove = ({ name }: Link): Question => ({
   title: `Remove the link ${name}`,
   text: "Both clusters keep their files. Changes that were not sent yet will never be sent.",
-  verb: "Remove",
+  confirmLabel: "Remove",
   danger: true,
   async run() {
     const { removed_in_peer } = await call("delete", "/cluster/links/{name}", { id: name });

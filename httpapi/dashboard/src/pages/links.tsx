@@ -68,7 +68,7 @@ function LinkCard({ link }: { link: Link }) {
           "Held files": count(link.held),
           Conflicts: count(link.conflicts),
           "Last comparison": comparison && (
-            <Noted note={comparison.ended_at ? time(comparison.ended_at) : "under way"}>
+            <Noted note={comparison.ended_at ? time(comparison.ended_at) : "in progress"}>
               {plural(comparison.differences, "difference")} in {plural(comparison.checked, "file")}
             </Noted>
           ),

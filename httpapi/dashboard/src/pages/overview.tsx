@@ -83,7 +83,7 @@ function Verdict({ status, stale }: { status: Status; stale: boolean }) {
 const releaseBrake = (moving: number): Question => ({
   title: "Release the storm brake",
   text: `Repair will copy ${bytes(moving)}. Release the brake only if the missing workers will not return soon.`,
-  verb: "Release",
+  confirmLabel: "Release",
   danger: true,
   run: () => call("post", "/cluster/storm-brake/release").then(() => "The storm brake is released."),
 });

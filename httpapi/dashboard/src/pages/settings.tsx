@@ -37,7 +37,7 @@ const sectionOf = ({ key }: Setting) => (key.includes(".") ? words(key.split("."
 /** A section is changed as a whole, because its settings may depend on each other. */
 const edit = (section: string, settings: Setting[], version?: number): Question => ({
   title: `Settings: ${section}`,
-  text: "A change applies to all nodes at once.",
+  text: "Changes take effect on all nodes immediately.",
   body: settings.map(({ key, text, type, description }) => (
     <Field
       name={key}
@@ -48,7 +48,7 @@ const edit = (section: string, settings: Setting[], version?: number): Question 
       options={type === "boolean" ? optionsOf(["true", "false"], String) : undefined}
     />
   )),
-  verb: "Save",
+  confirmLabel: "Save",
   async run(values) {
     const body: Tree = {};
     for (const setting of settings.filter(({ key, text }) => values(key) !== text)) {

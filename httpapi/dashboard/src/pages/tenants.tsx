@@ -22,7 +22,7 @@ const setQuota = (quota?: Schema<"Quota">): Question => ({
       <Field name="files" label="Most files" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
     </>
   ),
-  verb: "Save",
+  confirmLabel: "Save",
   async run(values) {
     if (!/^\d*$/.test(values("files"))) throw new Error("The number of files must be a whole number.");
     const files = values("files") ? Number(values("files")) : null;
@@ -53,7 +53,7 @@ async function verify(): Promise<string | Question> {
         ]}
       />
     ),
-    verb: "Verify again",
+    confirmLabel: "Verify again",
     run: verify,
   };
 }

@@ -11,7 +11,7 @@ type Tier = Schema<"TierInfo">;
 const promises = {
   sync: "A write is acknowledged when every copy is durable.",
   async: "A write is acknowledged when the first copy is durable. The others follow.",
-  none: "For content that can be made again.",
+  none: "For data that you can regenerate.",
 };
 
 /** Returns only the edited fields, so that the others keep following their defaults. */
@@ -51,7 +51,7 @@ const edit = (tier: Tier): Question => ({
       <Check name="reset">Reset all of these to their defaults</Check>
     </>
   ),
-  verb: "Save",
+  confirmLabel: "Save",
   async run(values) {
     const body = changeOf(tier, values);
     if (!Object.keys(body).length) return "Nothing was changed.";
@@ -64,7 +64,7 @@ const edit = (tier: Tier): Question => ({
     if (body.copies === undefined || (body.copies ?? 0) > tier.copies) return run();
     const text = `Stored files go from ${plural(tier.copies, "copy", "copies")} to ${body.copies ?? "the default"}.`;
     const warning = <p>With fewer copies they survive fewer failures.</p>;
-    return { title: "Copies may be removed", text, body: warning, verb: "Change copies", danger: true, run };
+    return { title: "Copies may be removed", text, body: warning, confirmLabel: "Change copies", danger: true, run };
   },
 });
 

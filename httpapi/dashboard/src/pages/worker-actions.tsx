@@ -9,7 +9,7 @@ const drain = async ({ worker_id: id, host }: Worker): Promise<Question> => ({
   title: `Drain ${host}`,
   text: `The worker ${id} gets nothing new, and its copies move to other workers.`,
   body: <Plan of={await call("post", "/cluster/workers/{id}/drain", { id, query: { dry_run: true } })} />,
-  verb: "Start the drain",
+  confirmLabel: "Start the drain",
   danger: true,
   run: () => call("post", "/cluster/workers/{id}/drain", { id }).then(started),
 });
@@ -20,15 +20,15 @@ const stopDrain = ({ worker_id: id }: Worker) =>
 const promote = ({ worker_id, host }: Worker): Question => ({
   title: `Make ${host} the master`,
   text: `The master hands over to ${worker_id}. Writes wait until that is done.`,
-  verb: "Promote",
+  confirmLabel: "Promote",
   run: () => call("post", "/cluster/master/promote", { body: { worker_id } }).then(() => `${host} is the master.`),
 });
 
 const remove = ({ worker_id: id, host }: Worker): Question => ({
   title: `Remove ${host}`,
-  text: `The worker ${id} leaves the cluster for good.`,
+  text: `This permanently removes the worker ${id} from the cluster.`,
   body: <Check name="force">Even if it has the only copy of some files. Those files are lost.</Check>,
-  verb: "Remove",
+  confirmLabel: "Remove",
   danger: true,
   async run(values) {
     await call("delete", "/cluster/workers/{id}", { id, query: { force: !!values("force") } });

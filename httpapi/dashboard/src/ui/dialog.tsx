@@ -11,7 +11,7 @@ export interface Question {
   text?: Content;
   body?: Content;
   /** The label of the button that calls run. */
-  verb: string;
+  confirmLabel: string;
   danger?: boolean;
   /** Returns what was done, or the next question. The signal says that the dialog was closed. */
   run(values: Values, closed: AbortSignal): Promise<string | Question>;
@@ -42,7 +42,7 @@ interface ActionProps {
   children: Content;
 }
 
-/** A button that does something harmless at once, or opens a dialog. */
+/** A button that either runs a harmless action immediately or opens a dialog. */
 export function Action({ run, kind, children }: ActionProps) {
   const [busy, setBusy] = useState(false);
   async function click() {
@@ -65,7 +65,7 @@ export function Action({ run, kind, children }: ActionProps) {
   );
 }
 
-function Dialog({ title, text, body, verb, danger, run }: Question) {
+function Dialog({ title, text, body, confirmLabel, danger, run }: Question) {
   const element = useRef<HTMLDialogElement>(null);
   const [closing] = useState(() => new AbortController());
   const [{ busy, problem }, setState] = useState<{ busy?: boolean; problem?: string }>({});
@@ -102,7 +102,7 @@ function Dialog({ title, text, body, verb, danger, run }: Question) {
             Close
           </button>
           <button class={danger ? "primary danger" : "primary"} aria-busy={busy}>
-            {busy ? "Working…" : verb}
+            {busy ? "Working…" : confirmLabel}
           </button>
         </div>
       </form>

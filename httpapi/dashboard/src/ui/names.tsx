@@ -1,4 +1,4 @@
-// People know a worker by its host, and the API names it by its id.
+// People know a worker by its host, but the API identifies it by id.
 import { signal } from "@preact/signals";
 import { call } from "../api/client";
 import { usePoll } from "../api/poll";

@@ -62,7 +62,7 @@ export function Notices({ of = [] }: { of?: string[] }) {
   );
 }
 
-/** A bar that illustrates the text beside it. */
+/** A progress bar with a text label. */
 export function Bar({ share, tone = "info", children }: { share: number; tone?: string; children: Content }) {
   return (
     <div class="bar">
