@@ -202,7 +202,7 @@ monitoring:
 # The dashboard. Its bundle is committed, so only these targets need Node.js. CHROMIUM names another browser program.
 DASHBOARD := httpapi/dashboard
 DASHBOARD_TOOLS := bin/esbuild $(DASHBOARD)/node_modules/.package-lock.json
-.PHONY: dashboard dashboard-test
+.PHONY: dashboard dashboard-test dashboard-screenshot
 
 dashboard: $(DASHBOARD_TOOLS)
 	cd $(DASHBOARD) && npm run -s format && npm run -s types && ./bundle dist
@@ -217,6 +217,9 @@ dashboard-test:
 	if command -v "$${CHROMIUM:-chromium}" >/dev/null 2>&1; then npm test -s; else \
 		echo "dashboard in a browser: NOT RUN, it needs chromium"; \
 	fi
+
+dashboard-screenshot: build $(DASHBOARD)/node_modules/.package-lock.json
+	cd $(DASHBOARD) && npm run -s screenshot
 
 bin/esbuild: .ci/esbuild/go.mod
 	go -C .ci/esbuild build -o ../../bin/esbuild github.com/evanw/esbuild/cmd/esbuild

@@ -1,6 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { act, card, check, click, confirm, dialog, fill, gone, open, page, press, row, see } from "./browser.js";
+import {
+  act,
+  button,
+  card,
+  check,
+  click,
+  confirm,
+  dialog,
+  fill,
+  gone,
+  open,
+  page,
+  press,
+  row,
+  see,
+} from "./browser.js";
 import { api, eventually, get, kill, nodes, put, start } from "./cluster.js";
 
 /** Returns a node with this role, other than the one that serves the page. */
@@ -34,6 +49,33 @@ test("a killed worker turns red, and heals when it returns", async () => {
   await row(victim.id).getByRole("link").click();
   await card("Volumes").waitFor();
   await check("worker");
+});
+
+test("files on a killed worker are marked and offer no download, and its disk type stays listed", async () => {
+  // Tier 3 has one copy, and prefers the only hard disk.
+  const victim = nodes[3];
+  await eventually(
+    async () => JSON.parse(await put("/cache/outage/only-copy", "x")).replicas[0].worker_id === victim.id,
+  );
+  await put("/cache/outage/replicated", "x", { "X-Storage-Tier": "1" });
+  await kill(victim);
+  await eventually(async () => !(await get("/cluster/status")).capacity.by_disk_type.hdd);
+  await open("overview");
+  await see("0 of 1", row("HDD", card("Capacity")));
+  await open("files", { prefix: "/cache/" });
+  await see("1 unreadable file", row("outage/"));
+  await open("files", { prefix: "/cache/outage/" });
+  await see("Unreadable (stranded)", row("only-copy"));
+  assert.equal(await button("Download", row("only-copy")).count(), 0);
+  assert.equal(await button("Download", row("replicated")).count(), 1);
+  await check("files-unreadable");
+  await open("files", { path: "/cache/outage/only-copy" });
+  await card("Details").waitFor();
+  await see("is on an unreachable worker");
+  assert.equal(await button("Download").count(), 0);
+  await start(victim);
+  await button("Download").waitFor();
+  await eventually(async () => (await get("/cluster/status")).workers.healthy === 4);
 });
 
 test("a worker is promoted, and the timeline has the election and the failure", async () => {
@@ -104,7 +146,7 @@ test("the page says so when there is no master, and when its node is gone", asyn
   await see("The cluster has no master");
   await check("overview-no-master");
   await kill(nodes[0]);
-  await see("The present state of the cluster is not known");
-  await see(/The node does not answer. This is the state of/);
+  await see("The current state of the cluster is unknown");
+  await see(/The node does not answer. Last updated/);
   await check("overview-stale");
 });

@@ -47,6 +47,25 @@ test("the overview names lost files and the forecast, and releases the storm bra
   await Promise.all([page.waitForResponse("**/storm-brake/release"), act("Release the brake", "Release")]);
 });
 
+test("a warning shows its command once", async () => {
+  await answer("/cluster/status", () => ({
+    warnings: [
+      {
+        severity: "warning",
+        text: "the link is paused; run 'tiercel link resume dr'",
+        command: "tiercel link resume dr",
+      },
+      { severity: "warning", text: "a worker is silent", command: "tiercel workers" },
+    ],
+  }));
+  await open("overview");
+  await see("A worker is silent");
+  assert.deepEqual(await card("Warnings").locator("code").allInnerTexts(), [
+    "tiercel link resume dr",
+    "tiercel workers",
+  ]);
+});
+
 test("a silent worker is not called healthy", async () => {
   await answer("/cluster/status", () => ({
     state: "degraded",
@@ -61,7 +80,7 @@ test("a silent worker is not called healthy", async () => {
     })),
   }));
   await open("overview");
-  await see("not all workers answer");
+  await see("some workers are not responding");
   await open("workers");
   await see("1 silent");
   await see("1 unknown");
@@ -106,6 +125,25 @@ test("a chart has a table with its values", async () => {
   await card("Throughput").locator("canvas").waitFor();
   await click("Table", card("Throughput"));
   await row("3 MiB/s", card("Throughput")).waitFor();
+});
+
+test("the axis of a chart reaches its highest value", async () => {
+  await answer("/cluster/history", ({ points }) => {
+    for (const point of points) point.used_bytes = 3.25 * 2 ** 40;
+    assert.ok(points.length);
+  });
+  await open("workers");
+  await page.evaluate(() => {
+    const { fillText } = CanvasRenderingContext2D.prototype;
+    window.drawn = [];
+    CanvasRenderingContext2D.prototype.fillText = function (text, ...position) {
+      window.drawn.push(text);
+      fillText.call(this, text, ...position);
+    };
+  });
+  await open("overview");
+  await eventually(() => page.evaluate(() => window.drawn.includes("3 TiB") || window.drawn.includes("2 TiB")));
+  assert.ok(await page.evaluate(() => window.drawn.includes("4 TiB")));
 });
 
 test("the overview fits a phone", async () => {

@@ -8,6 +8,7 @@ import { remove } from "./actions";
 import { Download } from "./download";
 import { FilePage } from "./file";
 import { absolute, Breadcrumbs, directoryOf } from "./paths";
+import { UnreadableBadge, UnreadableCount, UnreadableFiles } from "./unreadable";
 import { chooseFiles, Uploads } from "./upload";
 import { Versioning, Versions } from "./versions";
 
@@ -47,6 +48,7 @@ export function Files() {
         <button>Search</button>
       </form>
       <Uploads />
+      <UnreadableFiles tenant={tenant} />
       <Card
         title={visible(prefix === directory ? `In ${prefix}` : `${prefix}…`)}
         actions={<Versioning tenant={tenant} path={directory} />}
@@ -66,10 +68,13 @@ interface Entry {
 function Listing({ tenant, prefix }: { tenant: string; prefix: string }) {
   const { query, pager } = useCursor();
   const name = ({ path, file }: Entry) => (
-    <a class="entry" href={href("files", { tenant, [file ? "path" : "prefix"]: path })}>
-      <Icon name={file ? "file" : "files"} />
-      {visible(path.slice(directoryOf(prefix).length))}
-    </a>
+    <span class="actions">
+      <a class="entry" href={href("files", { tenant, [file ? "path" : "prefix"]: path })}>
+        <Icon name={file ? "file" : "files"} />
+        {visible(path.slice(directoryOf(prefix).length))}
+      </a>
+      {file ? <UnreadableBadge tenant={tenant} path={path} /> : <UnreadableCount tenant={tenant} path={path} />}
+    </span>
   );
   const actions = ({ path, file }: Entry) =>
     file && (

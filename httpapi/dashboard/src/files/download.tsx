@@ -3,6 +3,7 @@ import { token } from "../api/session";
 import { messageOf } from "../format";
 import { tell } from "../ui";
 import type { FileRef } from "./paths";
+import { readable } from "./unreadable";
 
 // A download that has begun does not need its frame.
 const frameLifeMs = 300_000;
@@ -36,4 +37,4 @@ function download({ tenant, path, version }: FileRef) {
   setTimeout(() => frame.remove(), frameLifeMs);
 }
 
-export const Download = (file: FileRef) => <button onClick={() => download(file)}>Download</button>;
+export const Download = (file: FileRef) => readable(file) && <button onClick={() => download(file)}>Download</button>;

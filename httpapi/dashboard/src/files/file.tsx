@@ -7,6 +7,7 @@ import { Action, Card, Facts, Loaded, Noted, Page } from "../ui";
 import { relocate, remove, retier } from "./actions";
 import { Download } from "./download";
 import { Breadcrumbs, nameOf, type FileRef } from "./paths";
+import { readable, UnreadableFiles, UnreadableNotice } from "./unreadable";
 import { Versions } from "./versions";
 
 export function FilePage(file: FileRef) {
@@ -34,6 +35,8 @@ export function FilePage(file: FileRef) {
       about={<Breadcrumbs {...file} />}
       actions={actions}
     >
+      <UnreadableFiles tenant={tenant} />
+      <UnreadableNotice {...file} />
       <Loaded of={polled}>
         {(r) => (
           <>
@@ -42,13 +45,13 @@ export function FilePage(file: FileRef) {
                 of={{
                   Size: <Noted note={plural(r.size_bytes, "byte")}>{bytes(r.size_bytes)}</Noted>,
                   Tier: tierName(r.tier.asked),
-                  "Durable copies": `${r.tier.copies_durable} of ${r.tier.copies_wanted}`,
+                  "Durable copies": readable(file) && `${r.tier.copies_durable} of ${r.tier.copies_wanted}`,
                   Modified: time(r.modified_at),
                   CRC32C: <span class="id">{r.checksum_crc32c}</span>,
                 }}
               />
             </Card>
-            <Preview key={r.etag} file={file} size={r.size_bytes} etag={r.etag} />
+            {readable(file) && <Preview key={r.etag} file={file} size={r.size_bytes} etag={r.etag} />}
           </>
         )}
       </Loaded>

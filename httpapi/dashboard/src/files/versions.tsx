@@ -7,6 +7,7 @@ import { href } from "../route";
 import { Action, Badge, Field, Loaded, optionsOf, Table, useCursor, type Question } from "../ui";
 import { Download } from "./download";
 import { nameOf, type FileRef } from "./paths";
+import { UnreadableBadge } from "./unreadable";
 
 type Version = Schema<"VersionListing">["versions"][number];
 
@@ -56,7 +57,15 @@ export function Versions({ tenant, of }: { tenant: string; of: { path: string } 
             columns={[
               "prefix" in of && ["Path", (v) => visible(v.path), "prose"],
               ["Version", (v) => (v.delete_marker ? v.version : <a href={href("files", fileOf(v))}>{v.version}</a>)],
-              ["State", (v) => <Badge state={v.delete_marker ? "deleted" : v.current ? "current" : "old"} />],
+              [
+                "State",
+                (v) => (
+                  <span class="actions">
+                    <Badge state={v.delete_marker ? "deleted" : v.current ? "current" : "old"} />
+                    <UnreadableBadge {...fileOf(v)} />
+                  </span>
+                ),
+              ],
               ["Stored", (v) => time(v.stored_at ?? v.modified_at)],
               ["Size", (v) => !v.delete_marker && bytes(v.size_bytes), "number"],
               ["Actions", actions, "buttons"],

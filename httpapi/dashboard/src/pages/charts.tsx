@@ -53,7 +53,7 @@ export function TrafficCharts() {
             series={{ Read: sum("reads", "bytes_per_second"), Written: sum("writes", "bytes_per_second") }}
           />
           <Chart
-            title="Requests a second"
+            title="Requests per second"
             history={history}
             format={decimal}
             series={{ Reads: sum("reads", "per_second"), Writes: sum("writes", "per_second"), Errors: errors }}
@@ -65,11 +65,11 @@ export function TrafficCharts() {
             series={{ Reads: slower("reads", "p99_ms"), Writes: slower("writes", "p99_ms") }}
           />
           <Chart
-            title="Stored"
+            title="Stored data"
             history={history}
             format={bytes}
             binary
-            series={{ Raw: (p) => p.used_bytes, Logical: (p) => p.logical_bytes }}
+            series={{ "Including copies": (p) => p.used_bytes, Files: (p) => p.logical_bytes }}
           />
         </>
       )}
@@ -79,14 +79,14 @@ export function TrafficCharts() {
 
 export function FailureCharts() {
   return (
-    <Charts title="Effects">
+    <Charts title="Impact on the cluster">
       {(history) => (
         <>
           <Chart
-            title="How long writes took"
+            title="Write latency"
             history={history}
             format={millis}
-            series={{ Longest: slower("writes", "max_ms"), Median: slower("writes", "p50_ms") }}
+            series={{ Maximum: slower("writes", "max_ms"), Median: slower("writes", "p50_ms") }}
           />
           <Chart
             title="Healthy workers"

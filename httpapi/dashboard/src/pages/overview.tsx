@@ -2,21 +2,9 @@ import { call } from "../api/client";
 import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
-import { bytes, count, diskName, messageOf, plural, time, until } from "../format";
-import {
-  Action,
-  Badge,
-  Card,
-  DiskUsage,
-  Icon,
-  Loaded,
-  Page,
-  Prose,
-  Stat,
-  Table,
-  WorkerLink,
-  type Question,
-} from "../ui";
+import { bytes, count, messageOf, plural, time, until } from "../format";
+import { Action, Badge, Card, Icon, Loaded, Page, Prose, Stat, WorkerLink, type Question } from "../ui";
+import { Capacity } from "./capacity";
 import { TrafficCharts } from "./charts";
 import { Redundancy } from "./redundancy";
 
@@ -45,13 +33,13 @@ export function Overview() {
 }
 
 function sentence({ state, workers, replication, warnings }: Status): string {
-  if (state === "no_master") return "The cluster has no master and takes no writes.";
-  if (state === "read_only") return "The cluster is read-only: it serves reads and refuses writes.";
+  if (state === "no_master") return "The cluster has no master and cannot accept writes.";
+  if (state === "read_only") return "The cluster is read-only: it serves reads and rejects writes.";
   const debt = Object.values(replication?.debt_bytes ?? {}).reduce((a, b) => a + b, 0);
   const facts = [];
   // A worker is silent long before its missed heartbeats change its state.
   if (workers?.healthy === workers?.total && warnings.some((w) => w.code === "workers_silent"))
-    facts.push("not all workers answer");
+    facts.push("some workers are not responding");
   else if (workers?.healthy != null)
     facts.push(`${count(workers.healthy)} of ${plural(workers.total, "worker is", "workers are")} up`);
   if (debt) facts.push(`${bytes(debt)} of copies are missing`);
@@ -65,7 +53,7 @@ function Verdict({ status, stale }: { status: Status; stale: boolean }) {
     <div class={`verdict ${tone}`}>
       <Icon name={tone} />
       <div>
-        <strong>{stale ? "The present state of the cluster is not known." : sentence(status)}</strong>
+        <strong>{stale ? "The current state of the cluster is unknown." : sentence(status)}</strong>
         {state === "no_master" ? (
           <p>A master is elected as soon as a majority of the voters can reach each other.</p>
         ) : (
@@ -104,7 +92,7 @@ function Warnings({ status: { warnings, storm_brake: brake } }: { status: Status
               <Badge state={w.severity} />
             </span>
             <Prose text={messageOf(w.text)} />
-            {w.command && <code>{w.command}</code>}
+            {w.command && !w.text.includes(w.command) && <code>{w.command}</code>}
           </li>
         ))}
       </ul>
@@ -117,36 +105,18 @@ function Figures({ status: { files, capacity } }: { status: Status }) {
   const factor = files?.logical_bytes ? files.raw_bytes / files.logical_bytes : 0;
   return (
     <div class="stats">
-      <Stat label="Content (logical)" value={bytes(files?.logical_bytes)}>
+      <Stat label="Size of all files" value={bytes(files?.logical_bytes)}>
         {files && `in ${plural(files.count, "file")}`}
       </Stat>
-      <Stat label="With copies (raw)" value={bytes(files?.raw_bytes)}>
-        {factor > 0 && `${factor.toFixed(1)} times the content`}
+      <Stat label="Size including copies" value={bytes(files?.raw_bytes)}>
+        {factor > 0 && `${factor.toFixed(1)} times the size of the files`}
       </Stat>
-      <Stat label="Free (raw)" value={bytes(capacity?.free_bytes)}>
-        {capacity && `on disks of ${bytes(capacity.total_bytes)}`}
+      <Stat label="Free disk space" value={bytes(capacity?.free_bytes)}>
+        {capacity && `of ${bytes(capacity.total_bytes)} in total`}
       </Stat>
-      <Stat label="Full" value={fullAt ? until(fullAt) : "No forecast"}>
-        {fullAt ? "at the growth of the last day" : "it needs a history of growth"}
+      <Stat label="Disks expected to fill" value={fullAt ? until(fullAt) : "No forecast"}>
+        {fullAt ? "at the last day's growth rate" : "no steady growth measured yet"}
       </Stat>
     </div>
-  );
-}
-
-function Capacity({ status }: { status: Status }) {
-  return (
-    <Card title="Capacity" about="Raw bytes by disk type">
-      <Table
-        label="Disk types"
-        empty="Not known at the moment."
-        rows={Object.entries(status.capacity?.by_disk_type ?? {})}
-        columns={[
-          ["Disks", ([type]) => diskName(type)],
-          ["Used of usable", ([, disks]) => <DiskUsage of={disks} />],
-          ["Free", ([, disks]) => bytes(disks.free_bytes), "number"],
-          ["Full", ([, disks]) => until(disks.forecast_full_at), "number"],
-        ]}
-      />
-    </Card>
   );
 }

@@ -25,10 +25,10 @@ import {
 type Explanation = Schema<"Explanation">;
 
 const terms = [
-  ["free_capacity", "Free"],
-  ["disk_type", "Disk"],
-  ["io_load", "Idle"],
-  ["latency", "Near"],
+  ["free_capacity", "Free space"],
+  ["disk_type", "Disk type"],
+  ["io_load", "Low load"],
+  ["latency", "Low latency"],
 ] as const;
 
 export function Placement() {

@@ -12,7 +12,7 @@ function Volumes({ of }: { of: Schema<"Replication">["tiers"][number]["volumes"]
 
 export function Redundancy() {
   return (
-    <Card title="Redundancy debt" about="Copies that a tier wants and does not have">
+    <Card title="Redundancy debt" about="Data that has fewer copies than its tier requires">
       <Loaded of={useGet("/cluster/replication")}>
         {({ tiers }) => (
           <>
@@ -22,8 +22,8 @@ export function Redundancy() {
               columns={[
                 ["Tier", (t) => tierName(t.tier)],
                 ["Volumes", (t) => <Volumes of={t.volumes} />],
-                ["Missing", (t) => bytes(t.debt_bytes), "number"],
-                ["For", (t) => duration(t.debt_bytes ? t.oldest_debt_seconds : null), "number"],
+                ["Missing copies", (t) => bytes(t.debt_bytes), "number"],
+                ["Missing for", (t) => duration(t.debt_bytes ? t.oldest_debt_seconds : null), "number"],
               ]}
             />
             {may.manage && tiers.some(({ volumes }) => volumes.lost + volumes.stranded > 0) && <Affected />}
@@ -46,7 +46,7 @@ function Affected() {
             rows={files}
             columns={[
               [
-                "Cannot be read",
+                "Unreadable file",
                 ({ path, tenant }) => <a href={href("placement", { path, tenant })}>{visible(path)}</a>,
                 "prose",
               ],

@@ -8,7 +8,7 @@ import { Action, Badge, Card, Field, Loaded, Page, submitted, Table, Usage, useC
 
 const setQuota = (quota?: Schema<"Quota">): Question => ({
   title: quota ? `Quota of ${quota.tenant}` : "Set a quota",
-  text: "Writes beyond the limit are refused. Files that are stored already stay.",
+  text: "Writes that exceed the limit are rejected. Existing files are kept.",
   body: (
     <>
       {!quota && <Field name="tenant" label="Tenant" required />}
@@ -19,7 +19,7 @@ const setQuota = (quota?: Schema<"Quota">): Question => ({
         placeholder="500 GiB"
         hint="Empty: no limit."
       />
-      <Field name="files" label="Most files" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
+      <Field name="files" label="File limit" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
     </>
   ),
   confirmLabel: "Save",
@@ -101,7 +101,11 @@ export function Tenants() {
                     (q) => count(q.files) + (q.limit_files === null ? "" : ` of ${count(q.limit_files)}`),
                     "number",
                   ],
-                  ["Full", (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)), "number"],
+                  [
+                    "Expected to fill",
+                    (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)),
+                    "number",
+                  ],
                   may.manage && ["Actions", (q) => <Action run={() => setQuota(q)}>Change quota</Action>, "buttons"],
                 ]}
               />

@@ -39,7 +39,7 @@ const edit = (tier: Tier): Question => ({
         value={tier.copies}
         hint="Also for stored files: a lower number removes copies. Empty: the default."
       />
-      <Field name="min_copies" label="Fewest copies for a write" value={tier.min_copies} />
+      <Field name="min_copies" label="Minimum copies for a write" value={tier.min_copies} />
       <Field
         name="disk"
         label="Preferred disks"

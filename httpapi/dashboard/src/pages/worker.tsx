@@ -28,7 +28,7 @@ export function WorkerPage({ id }: { id: string }) {
       <Loaded of={polled}>
         {(w) => (
           <>
-            {w.disk_error && <Notice tone="critical">The disk takes nothing new: {w.disk_error}</Notice>}
+            {w.disk_error && <Notice tone="critical">The disk does not accept new data: {w.disk_error}</Notice>}
             <Card title="Details" actions={<WorkerState worker={w} />}>
               <Facts
                 of={{
@@ -36,24 +36,24 @@ export function WorkerPage({ id }: { id: string }) {
                   Rack: w.rack,
                   Host: w.host,
                   Role: words(w.role),
-                  "Rank as next master": w.candidate_rank,
-                  "Address for nodes": w.address,
-                  "Address for clients": w.http_address,
-                  Program: w.version,
+                  "Master election rank": w.candidate_rank,
+                  "RPC address": w.address,
+                  "HTTP address": w.http_address,
+                  Version: w.version,
                   [`Disk (${diskName(w.disk_type)})`]: <DiskUsage of={w} />,
                   Free: bytes(w.free_bytes),
-                  Load: percent(w.silent_since ? null : w.io_load),
+                  "I/O load": percent(w.silent_since ? null : w.io_load),
                   Latency: millis(w.silent_since ? null : w.latency_ms),
-                  Lag: bytes(w.lag_bytes),
+                  "Replication lag": bytes(w.lag_bytes),
                   "Last heartbeat": time(w.last_heartbeat_at),
                   "Missed heartbeats": w.missed_heartbeats,
                 }}
               />
             </Card>
-            <Card title="Changes of state">
+            <Card title="State changes">
               <Table
                 label="List of changes"
-                empty="The present master has seen none."
+                empty="The current master has seen no state change."
                 rows={w.transitions?.toReversed() ?? []}
                 columns={[
                   ["Time", (t) => time(t.at)],
@@ -73,7 +73,7 @@ export function WorkerPage({ id }: { id: string }) {
                   ["Tier", (v) => tierName(v.tier)],
                   ["State", (v) => words(v.state) + (v.primary ? ", primary" : "")],
                   ["Verified", (v) => (v.verified ? "Yes" : "No")],
-                  ["Live", (v) => bytes(v.live_bytes), "number"],
+                  ["Live data", (v) => bytes(v.live_bytes), "number"],
                   ["Size", (v) => bytes(v.total_bytes), "number"],
                 ]}
               />

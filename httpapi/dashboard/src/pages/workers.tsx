@@ -12,7 +12,7 @@ type Worker = Schema<"Worker">;
 
 const { compare } = new Intl.Collator("en", { numeric: true });
 const byPlace = (a: Worker, b: Worker) => compare(a.dc, b.dc) || compare(a.rack, b.rack) || compare(a.host, b.host);
-const rackOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ") || "No datacenter or rack named";
+const rackOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ") || "No datacenter or rack set";
 const stateOf = (w: Worker) =>
   healthOf(w) !== "healthy" ? healthOf(w) : w.disk_error ? "disk_error" : w.draining ? "draining" : "healthy";
 
@@ -55,10 +55,10 @@ function AllWorkers() {
                     ["State", (w) => <WorkerState worker={w} />],
                     ["Role", (w) => (w.role === "master" ? <Badge state="master" /> : words(w.role))],
                     ["Disk", (w) => diskName(w.disk_type)],
-                    ["Used of usable", (w) => <DiskUsage of={w} />],
-                    ["Load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
+                    ["Space used", (w) => <DiskUsage of={w} />],
+                    ["I/O load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
                     ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
-                    ["Missed beats", (w) => count(w.missed_heartbeats), "number"],
+                    ["Missed heartbeats", (w) => count(w.missed_heartbeats), "number"],
                     may.manage && ["Actions", (w) => <WorkerActions worker={w} />, "buttons"],
                   ]}
                 />

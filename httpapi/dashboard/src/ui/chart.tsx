@@ -17,7 +17,17 @@ interface Props {
 }
 
 const height = 170;
-const powersOfTwo = Array.from({ length: 60 }, (_, i) => 2 ** i);
+
+/** Returns up to five evenly spaced ticks from zero. The last one is at least max, so no line rises above it. */
+function ticksUpTo(max: number, binary = false): number[] {
+  if (!(max > 0)) return [0, 1];
+  const least = max / 4;
+  const decade = 10 ** Math.floor(Math.log10(least));
+  const step = binary
+    ? 2 ** Math.max(0, Math.ceil(Math.log2(least)))
+    : decade * ([1, 2, 5].find((factor) => factor * decade >= least) ?? 10);
+  return Array.from({ length: Math.ceil(max / step) + 1 }, (_, i) => i * step);
+}
 
 /** A chart over time, and the same values as a table. */
 export function Chart(props: Props) {
@@ -71,6 +81,7 @@ function optionsOf({ series, format, binary, history }: Props, box: HTMLElement)
   const colour = (name: string) => style.getPropertyValue(`--${name}`);
   const axis = { stroke: colour("muted"), font: `11px ${style.fontFamily}`, ticks: { show: false } };
   const clock = (at: number) => time(at * 1000).slice(11, 16);
+  let yTicks = [0, 1];
   const leastSeconds = Math.max(120, 10 * history.step_seconds);
   return {
     width: box.clientWidth,
@@ -85,7 +96,7 @@ function optionsOf({ series, format, binary, history }: Props, box: HTMLElement)
           return [Math.min(times[0]!, end - leastSeconds), end];
         },
       },
-      y: { range: (_plot, _min, max) => [0, max * 1.15 || 1] },
+      y: { range: (_plot, _min, max) => [0, (yTicks = ticksUpTo(max, binary)).at(-1)!] },
     },
     axes: [
       {
@@ -99,7 +110,7 @@ function optionsOf({ series, format, binary, history }: Props, box: HTMLElement)
         ...axis,
         size: 72,
         grid: { stroke: colour("line"), width: 1 },
-        ...(binary && { incrs: powersOfTwo }),
+        splits: () => yTicks,
         values: (_, ticks) => ticks.map(format),
       },
     ],

@@ -99,12 +99,12 @@ export function Loaded<T extends object>({ of, children }: { of: Polled<T>; chil
     <>
       {error ? (
         <Notice>
-          <b>Out of date.</b> {problem} This is the state of {time(at)}.
+          <b>Out of date.</b> {problem} Last updated {time(at)}.
         </Notice>
       ) : (
         unchecked && (
           <Notice>
-            <b>Not confirmed by a master.</b> This is what this node last knew.
+            <b>Not confirmed by a master.</b> Showing this node's last known state.
           </Notice>
         )
       )}
