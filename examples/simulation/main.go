@@ -17,8 +17,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// counter adds one for each request and answers when the sum is durable. Only one write is in flight at a time; requests
-// that arrive meanwhile share the next.
+// counter adds one for each request and answers when the sum is durable. Only one write is in flight at a time;
+// requests that arrive meanwhile share the next.
 type counter struct {
 	file    vfs.File
 	sum     uint64

@@ -1,8 +1,8 @@
 """Requests that are repeated until they are answered, at one server after the other.
 
 A request is retried only if it is idempotent, or if the first attempt certainly had no effect. The client tries the
-next server immediately. When all servers have failed, it backs off for at least the time given in
-Retry-After. After `patience` seconds without success the last error is raised.
+next server immediately. When all servers have failed, it backs off for at least the time given in Retry-After. After
+`patience` seconds without success the last error is raised.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@ import { card, closeBrowser, open, page, see, signIn, startBrowser } from "./bro
 import { content, eventually, get, put, startCluster, stopNodes } from "./cluster.js";
 
 const maxBytes = 200_000;
-const chartPoints = 12;
+const chartPoints = 7;
 
 try {
   await Promise.all([startCluster(), startBrowser()]);
@@ -16,7 +16,7 @@ try {
     await Promise.all([content(path), content(path)]);
     return (await get("/cluster/history")).points.length >= chartPoints;
   });
-  await page.setViewportSize({ width: 1360, height: 940 });
+  await page.setViewportSize({ width: 1360, height: 900 });
   await open("overview");
   await signIn("ops");
   await see("The cluster is healthy");

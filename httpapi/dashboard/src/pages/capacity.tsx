@@ -1,8 +1,10 @@
 import { useGet } from "../api/poll";
 import type { Schema } from "../api/types";
 import { bytes, count, diskName, until } from "../format";
-import { Card, DiskUsage, Table } from "../ui";
+import { Card, DiskUsage, Noted, Table } from "../ui";
 import { healthOf } from "./worker";
+
+const forecast = (fullAt?: string | null) => fullAt && `runs out ${until(fullAt)}`;
 
 function WorkersUp({ workers }: { workers: Schema<"Worker">[] }) {
   const states = workers.map(healthOf);
@@ -31,8 +33,11 @@ export function Capacity({ status }: { status: Schema<"ClusterStatus"> }) {
           ["Disk type", ({ type }) => diskName(type)],
           ["Workers up", ({ type }) => <WorkersUp workers={workers.filter((w) => w.disk_type === type)} />],
           ["Space used", ({ disks }) => (disks ? <DiskUsage of={disks} /> : "–")],
-          ["Free", ({ disks }) => bytes(disks?.free_bytes), "number"],
-          ["Expected to fill", ({ disks }) => until(disks?.forecast_full_at), "number"],
+          [
+            "Free",
+            ({ disks }) => <Noted note={forecast(disks?.forecast_full_at)}>{bytes(disks?.free_bytes)}</Noted>,
+            "number",
+          ],
         ]}
       />
     </Card>
