@@ -79,7 +79,7 @@ export function kill(node) {
   return node.ended;
 }
 
-export async function startCluster() {
+export async function startCluster(authFlags = ["--auth-tokens=tokens.yaml"]) {
   writeFileSync(
     join(cwd, "licence"),
     tiercel("license issue --level enterprise --valid-from 2020-01-01 --expires 2099-01-01"),
@@ -90,7 +90,7 @@ export async function startCluster() {
   for (const [i, disk] of ["nvme", "ssd", "nvme", "hdd"].entries()) {
     nodes.push({
       name: `store-${i + 1}`,
-      flags: ["--auth-tokens=tokens.yaml", "--dc=east", `--rack=rack-${i < 2 ? "a" : "b"}`, `--disk-type=${disk}`],
+      flags: [...authFlags, "--dc=east", `--rack=rack-${i < 2 ? "a" : "b"}`, `--disk-type=${disk}`],
     });
   }
   await Promise.all([start(nodes[0]), start(west)]);

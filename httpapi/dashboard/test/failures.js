@@ -55,7 +55,9 @@ test("files on a killed worker are marked and offer no download, and its disk ty
   // Tier 3 has one copy, and prefers the only hard disk.
   const victim = nodes[3];
   await eventually(
-    async () => JSON.parse(await put("/cache/outage/only-copy", "x")).replicas[0].worker_id === victim.id,
+    async () =>
+      JSON.parse(await put("/cache/outage/only-copy", "x", { "X-Storage-Tier": "3" })).replicas[0].worker_id ===
+      victim.id,
   );
   await put("/cache/outage/replicated", "x", { "X-Storage-Tier": "1" });
   await kill(victim);

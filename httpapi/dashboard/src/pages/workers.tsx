@@ -58,7 +58,7 @@ function AllWorkers() {
                     ["Space used", (w) => <DiskUsage of={w} />],
                     ["I/O load", (w) => percent(w.silent_since ? null : w.io_load), "number"],
                     ["Latency", (w) => millis(w.silent_since ? null : w.latency_ms), "number"],
-                    ["Missed heartbeats", (w) => count(w.missed_heartbeats), "number"],
+                    ["Missed beats", (w) => count(w.missed_heartbeats), "number"],
                     may.manage && ["Actions", (w) => <WorkerActions worker={w} />, "buttons"],
                   ]}
                 />
