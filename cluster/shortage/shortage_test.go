@@ -91,8 +91,8 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 func TestOf_SaysHowManyThereAreAndWhatToDo(t *testing.T) {
 	nodes, rows := workers("a@1 b@2 c@2")
 	assert.Equal(t, []string{
-		"the critical tier asks for 3 copies on hosts of their own, and there are workers on 2: " +
-			"files have no more than that; add workers, or lower copies of tier 1",
+		"tier 1 needs 3 separate hosts for its copies, but 3 workers are on 2 hosts; " +
+			"add a worker on another host or, for a local test, restart each node with its own --host",
 	}, warning.Texts(shortage.Of(cluster(license.Enterprise, nil), nodes, rows))[:1])
 }
 

@@ -7,6 +7,7 @@ import { href } from "../route";
 import { Action, Badge, Field, Loaded, optionsOf, Table, useCursor, type Question } from "../ui";
 import { Download } from "./download";
 import { nameOf, type FileRef } from "./paths";
+import { UnreadableBadge } from "./unreadable";
 
 type Version = Schema<"VersionListing">["versions"][number];
 
@@ -15,7 +16,7 @@ const daySeconds = 86_400;
 const restore = (tenant: string, { path, version }: Version): Question => ({
   title: `Restore ${nameOf(path)}`,
   text: `The content of version ${version} becomes the current one, as a new version.`,
-  verb: "Restore",
+  confirmLabel: "Restore",
   run: () =>
     call("post", "/rollback", { tenant, body: { steps: [{ path, version }] } }).then(() => "The version is restored."),
 });
@@ -23,7 +24,7 @@ const restore = (tenant: string, { path, version }: Version): Question => ({
 const erase = (tenant: string, { path, version }: Version): Question => ({
   title: `Erase version ${version} of ${nameOf(path)}`,
   text: "This cannot be undone.",
-  verb: "Erase",
+  confirmLabel: "Erase",
   danger: true,
   run: () =>
     call("delete", "/files/{path}", { tenant, id: path, query: { version } }).then(() => "The version is erased."),
@@ -56,7 +57,15 @@ export function Versions({ tenant, of }: { tenant: string; of: { path: string } 
             columns={[
               "prefix" in of && ["Path", (v) => visible(v.path), "prose"],
               ["Version", (v) => (v.delete_marker ? v.version : <a href={href("files", fileOf(v))}>{v.version}</a>)],
-              ["State", (v) => <Badge state={v.delete_marker ? "deleted" : v.current ? "current" : "old"} />],
+              [
+                "State",
+                (v) => (
+                  <span class="actions">
+                    <Badge state={v.delete_marker ? "deleted" : v.current ? "current" : "old"} />
+                    <UnreadableBadge {...fileOf(v)} />
+                  </span>
+                ),
+              ],
               ["Stored", (v) => time(v.stored_at ?? v.modified_at)],
               ["Size", (v) => !v.delete_marker && bytes(v.size_bytes), "number"],
               ["Actions", actions, "buttons"],
@@ -94,7 +103,7 @@ export function Versioning({ tenant, path }: FileRef) {
         />
       </>
     ),
-    verb: "Save",
+    confirmLabel: "Save",
     async run(values) {
       const state = values("state") as Schema<"VersioningChange">["state"];
       const keep_seconds = state === "off" ? undefined : Math.round((parseNumber(values("days")) ?? 0) * daySeconds);

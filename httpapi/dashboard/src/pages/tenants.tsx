@@ -8,7 +8,7 @@ import { Action, Badge, Card, Field, Loaded, Page, submitted, Table, Usage, useC
 
 const setQuota = (quota?: Schema<"Quota">): Question => ({
   title: quota ? `Quota of ${quota.tenant}` : "Set a quota",
-  text: "Writes beyond the limit are refused. Files that are stored already stay.",
+  text: "Writes that exceed the limit are rejected. Existing files are kept.",
   body: (
     <>
       {!quota && <Field name="tenant" label="Tenant" required />}
@@ -19,10 +19,10 @@ const setQuota = (quota?: Schema<"Quota">): Question => ({
         placeholder="500 GiB"
         hint="Empty: no limit."
       />
-      <Field name="files" label="Most files" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
+      <Field name="files" label="File limit" value={String(quota?.limit_files ?? "")} hint="Empty: any number." />
     </>
   ),
-  verb: "Save",
+  confirmLabel: "Save",
   async run(values) {
     if (!/^\d*$/.test(values("files"))) throw new Error("The number of files must be a whole number.");
     const files = values("files") ? Number(values("files")) : null;
@@ -53,7 +53,7 @@ async function verify(): Promise<string | Question> {
         ]}
       />
     ),
-    verb: "Verify again",
+    confirmLabel: "Verify again",
     run: verify,
   };
 }
@@ -101,7 +101,11 @@ export function Tenants() {
                     (q) => count(q.files) + (q.limit_files === null ? "" : ` of ${count(q.limit_files)}`),
                     "number",
                   ],
-                  ["Full", (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)), "number"],
+                  [
+                    "Expected to fill",
+                    (q) => (q.over_quota ? <Badge state="over_quota" /> : until(q.forecast_full_at)),
+                    "number",
+                  ],
                   may.manage && ["Actions", (q) => <Action run={() => setQuota(q)}>Change quota</Action>, "buttons"],
                 ]}
               />

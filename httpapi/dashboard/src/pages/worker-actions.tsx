@@ -9,7 +9,7 @@ const drain = async ({ worker_id: id, name = id }: Worker): Promise<Question> =>
   title: `Drain ${name}`,
   text: `The worker ${name} gets nothing new, and its copies move to other workers.`,
   body: <Plan of={await call("post", "/cluster/workers/{id}/drain", { id, query: { dry_run: true } })} />,
-  verb: "Start the drain",
+  confirmLabel: "Start the drain",
   danger: true,
   run: () => call("post", "/cluster/workers/{id}/drain", { id }).then(started),
 });
@@ -20,15 +20,15 @@ const stopDrain = ({ worker_id: id }: Worker) =>
 const promote = ({ worker_id, name = worker_id }: Worker): Question => ({
   title: `Make ${name} the master`,
   text: `The master hands over to ${name}. Writes wait until that is done.`,
-  verb: "Promote",
+  confirmLabel: "Promote",
   run: () => call("post", "/cluster/master/promote", { body: { worker_id } }).then(() => `${name} is the master.`),
 });
 
 const remove = ({ worker_id: id, name = id }: Worker): Question => ({
   title: `Remove ${name}`,
-  text: `The worker ${name} leaves the cluster for good.`,
+  text: `This permanently removes the worker ${name} from the cluster.`,
   body: <Check name="force">Even if it has the only copy of some files. Those files are lost.</Check>,
-  verb: "Remove",
+  confirmLabel: "Remove",
   danger: true,
   async run(values) {
     await call("delete", "/cluster/workers/{id}", { id, query: { force: !!values("force") } });

@@ -62,7 +62,7 @@ export function Notices({ of = [] }: { of?: string[] }) {
   );
 }
 
-/** A bar that illustrates the text beside it. */
+/** A progress bar with a text label. */
 export function Bar({ share, tone = "info", children }: { share: number; tone?: string; children: Content }) {
   return (
     <div class="bar">
@@ -99,12 +99,12 @@ export function Loaded<T extends object>({ of, children }: { of: Polled<T>; chil
     <>
       {error ? (
         <Notice>
-          <b>Out of date.</b> {problem} This is the state of {time(at)}.
+          <b>Out of date.</b> {problem} Last updated {time(at)}.
         </Notice>
       ) : (
         unchecked && (
           <Notice>
-            <b>Not confirmed by a master.</b> This is what this node last knew.
+            <b>Not confirmed by a master.</b> Showing this node's last known state.
           </Notice>
         )
       )}
