@@ -185,7 +185,7 @@ drill-partitions:
 # The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
 .PHONY: drill-readme
 drill-readme:
-	@test="go test -count=1 -tags readme -run TestReadme $(DRILLS)"; \
+	@test="go test -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
 # Disks of real processes that hang, fail and fill up, in a mount namespace of its own;

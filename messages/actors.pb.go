@@ -4310,8 +4310,9 @@ func (x *AppendedItem) GetInSync() []string {
 }
 
 // Primary -> follower: the records of one group commit, in order per link. They
-// begin at offset: a gap is refused and ends the follower. Both encode the same
-// bytes; header_crc32c of each record and the end prove it.
+// begin at offset. Both encode the same bytes; header_crc32c of each record and the end prove it.
+// A batch without items asks for a new acknowledgement. A gap is rejected with the code conflict, and the reply's end
+// is the expected offset. Programs before cluster version 7 stop the copy instead.
 type ReplicateRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4488,6 +4489,83 @@ func (x *ReplicateRecordsReply) GetError() *Error {
 	return nil
 }
 
+// Primary -> pipeline of the same node: send this encoded ReplicateRecords to the peer.
+type ShipBatch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	End           uint64                 `protobuf:"varint,4,opt,name=end,proto3" json:"end,omitempty"`
+	Records       *Envelope              `protobuf:"bytes,5,opt,name=records,proto3" json:"records,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShipBatch) Reset() {
+	*x = ShipBatch{}
+	mi := &file_messages_actors_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShipBatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShipBatch) ProtoMessage() {}
+
+func (x *ShipBatch) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShipBatch.ProtoReflect.Descriptor instead.
+func (*ShipBatch) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ShipBatch) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *ShipBatch) GetRecords() *Envelope {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 type ReportVolumes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4499,7 +4577,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4511,7 +4589,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4524,7 +4602,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -4563,7 +4641,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4575,7 +4653,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4588,7 +4666,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -4662,7 +4740,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4674,7 +4752,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4687,7 +4765,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4793,14 +4871,13 @@ type FollowerLag struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	LagBytes      uint64                 `protobuf:"varint,2,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
 	LagMs         int64                  `protobuf:"varint,3,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`
-	Watermark     uint64                 `protobuf:"varint,4,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4812,7 +4889,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4825,7 +4902,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -4845,13 +4922,6 @@ func (x *FollowerLag) GetLagBytes() uint64 {
 func (x *FollowerLag) GetLagMs() int64 {
 	if x != nil {
 		return x.LagMs
-	}
-	return 0
-}
-
-func (x *FollowerLag) GetWatermark() uint64 {
-	if x != nil {
-		return x.Watermark
 	}
 	return 0
 }
@@ -4890,7 +4960,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4902,7 +4972,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4915,7 +4985,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -5082,7 +5152,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5094,7 +5164,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5107,7 +5177,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -5127,7 +5197,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5209,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5222,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -5180,7 +5250,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5192,7 +5262,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5205,7 +5275,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -5270,7 +5340,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5282,7 +5352,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5295,7 +5365,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -5345,7 +5415,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5357,7 +5427,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5370,7 +5440,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -5410,7 +5480,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5422,7 +5492,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5435,7 +5505,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -5519,7 +5589,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5601,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5614,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -5648,7 +5718,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5660,7 +5730,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5673,7 +5743,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5753,7 +5823,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5765,7 +5835,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5778,7 +5848,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5830,7 +5900,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5842,7 +5912,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5855,7 +5925,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -5914,7 +5984,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +5996,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6009,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -5991,7 +6061,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6003,7 +6073,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6016,7 +6086,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -6075,7 +6145,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6087,7 +6157,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6100,7 +6170,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -6144,7 +6214,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6226,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6239,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -6222,7 +6292,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6234,7 +6304,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6247,7 +6317,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -6298,7 +6368,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6310,7 +6380,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6323,7 +6393,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -6375,7 +6445,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6387,7 +6457,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6400,7 +6470,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -6451,7 +6521,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6463,7 +6533,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6476,7 +6546,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -6518,7 +6588,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6530,7 +6600,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6543,7 +6613,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -6575,7 +6645,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6587,7 +6657,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6600,7 +6670,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -6651,7 +6721,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6663,7 +6733,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6676,7 +6746,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6728,7 +6798,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6740,7 +6810,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6753,7 +6823,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6801,7 +6871,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6813,7 +6883,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6826,7 +6896,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -6902,7 +6972,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6914,7 +6984,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6927,7 +6997,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -6953,7 +7023,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6965,7 +7035,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6978,7 +7048,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -7038,7 +7108,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7050,7 +7120,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7063,7 +7133,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -7131,7 +7201,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7143,7 +7213,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7156,7 +7226,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -7228,7 +7298,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7240,7 +7310,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7253,7 +7323,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -7356,7 +7426,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7368,7 +7438,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7381,7 +7451,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -7499,7 +7569,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7511,7 +7581,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7524,7 +7594,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -7546,7 +7616,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7558,7 +7628,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7571,7 +7641,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7613,7 +7683,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7625,7 +7695,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7638,7 +7708,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7670,7 +7740,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7682,7 +7752,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7695,7 +7765,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7758,7 +7828,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7770,7 +7840,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7783,7 +7853,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7802,7 +7872,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7814,7 +7884,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7827,7 +7897,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 type Heartbeat struct {
@@ -7850,7 +7920,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7862,7 +7932,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7875,7 +7945,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -7974,7 +8044,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7986,7 +8056,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7999,7 +8069,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -8033,7 +8103,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8045,7 +8115,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8058,7 +8128,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -8093,7 +8163,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8105,7 +8175,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8118,7 +8188,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -8206,7 +8276,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8218,7 +8288,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8231,7 +8301,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Candidate) GetNode() string {
@@ -8288,7 +8358,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8300,7 +8370,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8313,7 +8383,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -8347,7 +8417,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8359,7 +8429,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8372,7 +8442,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -8393,7 +8463,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8405,7 +8475,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8418,7 +8488,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -8447,7 +8517,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8459,7 +8529,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8472,7 +8542,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -8525,7 +8595,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8537,7 +8607,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8550,7 +8620,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8660,7 +8730,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8742,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8755,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8712,7 +8782,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8724,7 +8794,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8737,7 +8807,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8813,7 +8883,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8825,7 +8895,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8838,7 +8908,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -8869,7 +8939,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8881,7 +8951,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8894,7 +8964,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -8950,7 +9020,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8962,7 +9032,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8975,7 +9045,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -9009,7 +9079,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9021,7 +9091,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9034,7 +9104,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -9060,7 +9130,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9072,7 +9142,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9085,7 +9155,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -9105,7 +9175,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9117,7 +9187,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9130,7 +9200,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -9159,7 +9229,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9241,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9254,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -9225,7 +9295,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9237,7 +9307,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9250,7 +9320,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -9329,7 +9399,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9341,7 +9411,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9354,7 +9424,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -9405,7 +9475,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9417,7 +9487,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9430,7 +9500,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -9472,7 +9542,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9484,7 +9554,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9497,7 +9567,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -9525,7 +9595,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9537,7 +9607,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9550,7 +9620,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -9585,7 +9655,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9597,7 +9667,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9610,7 +9680,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9646,7 +9716,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9658,7 +9728,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9671,7 +9741,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9713,7 +9783,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9725,7 +9795,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9738,7 +9808,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9771,7 +9841,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9783,7 +9853,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9796,7 +9866,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9818,7 +9888,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9830,7 +9900,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9843,7 +9913,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -9892,7 +9962,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9904,7 +9974,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9917,7 +9987,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -10003,7 +10073,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10015,7 +10085,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10028,7 +10098,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -10079,7 +10149,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10091,7 +10161,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10174,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -10209,7 +10279,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10221,7 +10291,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10234,7 +10304,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -10320,7 +10390,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10332,7 +10402,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10345,7 +10415,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -10388,7 +10458,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10400,7 +10470,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10413,7 +10483,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -10457,7 +10527,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10469,7 +10539,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10482,7 +10552,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -10532,7 +10602,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10544,7 +10614,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10557,7 +10627,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -10600,7 +10670,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10612,7 +10682,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10625,7 +10695,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10672,7 +10742,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10684,7 +10754,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10697,7 +10767,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10770,7 +10840,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10782,7 +10852,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10795,7 +10865,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10844,7 +10914,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10856,7 +10926,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10869,7 +10939,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -10902,7 +10972,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10914,7 +10984,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10927,7 +10997,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -10951,7 +11021,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10963,7 +11033,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10976,7 +11046,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -11035,7 +11105,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11047,7 +11117,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11060,7 +11130,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -11109,7 +11179,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11121,7 +11191,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11134,7 +11204,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -11161,7 +11231,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11173,7 +11243,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11186,7 +11256,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -11218,7 +11288,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11230,7 +11300,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11243,7 +11313,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -11293,7 +11363,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11305,7 +11375,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11318,7 +11388,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -11365,7 +11435,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11377,7 +11447,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11390,7 +11460,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -11461,7 +11531,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11473,7 +11543,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11486,7 +11556,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -11528,7 +11598,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11540,7 +11610,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11553,7 +11623,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -11591,7 +11661,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11603,7 +11673,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11616,7 +11686,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11666,7 +11736,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11678,7 +11748,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11691,7 +11761,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11732,7 +11802,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11744,7 +11814,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11757,7 +11827,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11786,7 +11856,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11798,7 +11868,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11811,7 +11881,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11851,7 +11921,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11863,7 +11933,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11876,7 +11946,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -11945,7 +12015,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11957,7 +12027,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11970,7 +12040,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -11999,7 +12069,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12011,7 +12081,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12024,7 +12094,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -12064,7 +12134,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12076,7 +12146,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12089,7 +12159,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -12111,7 +12181,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12123,7 +12193,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12136,7 +12206,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -12177,7 +12247,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12189,7 +12259,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12202,7 +12272,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -12232,7 +12302,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12244,7 +12314,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12257,7 +12327,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -12304,7 +12374,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12316,7 +12386,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12329,7 +12399,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -12350,7 +12420,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12362,7 +12432,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12375,7 +12445,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -12413,7 +12483,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12425,7 +12495,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12438,7 +12508,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -12478,7 +12548,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12490,7 +12560,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12503,7 +12573,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12521,7 +12591,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12533,7 +12603,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12546,7 +12616,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 // Log -> catalog: finish the snapshot under way without pauses.
@@ -12558,7 +12628,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12570,7 +12640,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12583,7 +12653,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the snapshot under way has made progress.
@@ -12595,7 +12665,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12607,7 +12677,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12620,7 +12690,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12637,7 +12707,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12649,7 +12719,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12662,7 +12732,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12715,7 +12785,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12727,7 +12797,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12740,7 +12810,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -12807,7 +12877,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12819,7 +12889,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12832,7 +12902,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -12974,7 +13044,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12986,7 +13056,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12999,7 +13069,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -13043,7 +13113,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13055,7 +13125,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13068,7 +13138,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -13105,7 +13175,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13117,7 +13187,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13130,7 +13200,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -13173,7 +13243,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13185,7 +13255,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13198,7 +13268,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -13237,7 +13307,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13249,7 +13319,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13262,7 +13332,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -13328,7 +13398,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13340,7 +13410,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13353,7 +13423,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13395,7 +13465,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13407,7 +13477,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13420,7 +13490,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13456,7 +13526,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13468,7 +13538,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13481,7 +13551,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13519,7 +13589,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13531,7 +13601,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13544,7 +13614,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13592,7 +13662,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13604,7 +13674,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13617,7 +13687,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13643,7 +13713,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13655,7 +13725,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13668,7 +13738,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13695,7 +13765,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13707,7 +13777,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13720,7 +13790,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -13800,7 +13870,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13812,7 +13882,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13825,7 +13895,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -13880,7 +13950,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13892,7 +13962,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13905,7 +13975,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -13932,7 +14002,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13944,7 +14014,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13957,7 +14027,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -13985,7 +14055,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13997,7 +14067,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14010,7 +14080,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -14056,7 +14126,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14068,7 +14138,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14081,7 +14151,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -14271,7 +14341,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14283,7 +14353,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14296,7 +14366,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -14342,7 +14412,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +14424,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +14437,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14560,7 +14630,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14572,7 +14642,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14585,7 +14655,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14628,7 +14698,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14640,7 +14710,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14653,7 +14723,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14701,7 +14771,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14713,7 +14783,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14726,7 +14796,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14791,7 +14861,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14803,7 +14873,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14816,7 +14886,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -14851,7 +14921,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14863,7 +14933,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14876,7 +14946,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -14905,7 +14975,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14917,7 +14987,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14930,7 +15000,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -14965,7 +15035,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14977,7 +15047,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14990,7 +15060,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -15028,7 +15098,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15040,7 +15110,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15053,7 +15123,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -15114,7 +15184,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15126,7 +15196,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15139,7 +15209,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -15191,7 +15261,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15203,7 +15273,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15216,7 +15286,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -15277,7 +15347,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15289,7 +15359,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15302,7 +15372,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{196}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -15377,7 +15447,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15389,7 +15459,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15402,7 +15472,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{197}
+	return file_messages_actors_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15467,7 +15537,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15479,7 +15549,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15492,7 +15562,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{198}
+	return file_messages_actors_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15542,7 +15612,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15554,7 +15624,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15567,7 +15637,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{199}
+	return file_messages_actors_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15602,7 +15672,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15614,7 +15684,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15627,7 +15697,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{200}
+	return file_messages_actors_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15664,7 +15734,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15676,7 +15746,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15689,7 +15759,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71, 0}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -16128,7 +16198,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12\x1c\n" +
 	"\twatermark\x18\x06 \x01(\x04R\twatermark\x12'\n" +
-	"\x05error\x18\a \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"k\n" +
+	"\x05error\x18\a \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x9d\x01\n" +
+	"\tShipBatch\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generation\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x10\n" +
+	"\x03end\x18\x04 \x01(\x04R\x03end\x12.\n" +
+	"\arecords\x18\x05 \x01(\v2\x14.tiercel.v1.EnvelopeR\arecords\"k\n" +
 	"\rReportVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12\x14\n" +
@@ -16159,12 +16237,11 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04full\x18\v \x01(\bR\x04full\x12\x18\n" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x125\n" +
 	"\tfollowers\x18\r \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowers\x12\x16\n" +
-	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"s\n" +
+	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"[\n" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\x12\x1c\n" +
-	"\twatermark\x18\x04 \x01(\x04R\twatermark\"\x98\a\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMsJ\x04\b\x04\x10\x05\"\x98\a\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -17150,7 +17227,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 204)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 205)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -17209,284 +17286,285 @@ var file_messages_actors_proto_goTypes = []any{
 	(*AppendedItem)(nil),             // 54: tiercel.v1.AppendedItem
 	(*ReplicateRecords)(nil),         // 55: tiercel.v1.ReplicateRecords
 	(*ReplicateRecordsReply)(nil),    // 56: tiercel.v1.ReplicateRecordsReply
-	(*ReportVolumes)(nil),            // 57: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 58: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 59: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 60: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 61: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 62: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 63: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 64: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 65: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 66: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 67: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 68: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 69: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 70: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 71: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),               // 72: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),          // 73: tiercel.v1.ScanVolumeReply
-	(*AskBandwidth)(nil),             // 74: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 75: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 76: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 77: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 78: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 79: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 80: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 81: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 82: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 83: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 84: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 85: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 86: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 87: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 88: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 89: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 90: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 91: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 92: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 93: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 94: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 95: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 96: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 97: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 98: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 99: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 100: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 101: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 102: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 103: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 104: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 105: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 106: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 107: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 108: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 109: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 110: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 111: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 112: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 113: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 114: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 115: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 116: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 117: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 118: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 119: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 120: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 121: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 122: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 123: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 124: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 125: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 126: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 127: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 128: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 129: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 130: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 131: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 132: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 133: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 134: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 135: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 136: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 137: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 138: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 139: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 140: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 141: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 142: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 143: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 144: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 145: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 146: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 147: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 148: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 149: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 150: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 151: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 152: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 153: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 154: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 155: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 156: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 157: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 158: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 159: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 160: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 161: tiercel.v1.CatalogLoaded
-	(*AttachCatalog)(nil),            // 162: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 163: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 164: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 165: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 166: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 167: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 168: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 169: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 170: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 171: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 172: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 173: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 174: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 175: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 176: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 177: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 178: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 179: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 180: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 181: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 182: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 183: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 184: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 185: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 186: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 187: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 188: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 189: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 190: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 191: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 192: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 193: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 194: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 195: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 196: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 197: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 198: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 199: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 200: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 201: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 202: tiercel.v1.InstallLicenseReply
-	nil,                              // 203: tiercel.v1.Error.DetailsEntry
-	(*ScanVolumeReply_Record)(nil),   // 204: tiercel.v1.ScanVolumeReply.Record
-	nil,                              // 205: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 206: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 207: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 208: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 209: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 210: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 211: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 212: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 213: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 214: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 215: tiercel.v1.SetLifecycle
-	(*ChangeLink)(nil),               // 216: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 217: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 218: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 219: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 220: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 221: tiercel.v1.DueMove
-	(*LinkRef)(nil),                  // 222: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 223: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 224: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 225: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 226: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 227: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 228: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 229: tiercel.v1.Warning
-	(*EventPage)(nil),                // 230: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 231: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 232: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 233: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 234: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 235: tiercel.v1.Command
-	(*Settings)(nil),                 // 236: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 237: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 238: tiercel.v1.JobKind
-	(JobState)(0),                    // 239: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 240: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 241: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 242: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 243: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 244: tiercel.v1.ReaderPin
+	(*ShipBatch)(nil),                // 57: tiercel.v1.ShipBatch
+	(*ReportVolumes)(nil),            // 58: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 59: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 60: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 61: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 62: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 63: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 64: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 65: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 66: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 67: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 68: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 69: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 70: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 71: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 72: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),               // 73: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),          // 74: tiercel.v1.ScanVolumeReply
+	(*AskBandwidth)(nil),             // 75: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 76: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 77: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 78: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 79: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 80: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 81: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 82: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 83: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 84: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 85: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 86: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 87: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 88: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 89: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 90: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 91: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 92: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 93: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 94: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 95: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 96: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 97: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 98: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 99: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 100: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 101: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 102: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 103: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 104: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 105: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 106: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 107: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 108: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 109: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 110: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 111: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 112: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 113: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 114: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 115: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 116: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 117: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 118: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 119: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 120: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 121: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 122: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 123: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 124: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 125: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 126: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 127: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 128: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 129: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 130: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 131: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 132: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 133: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 134: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 135: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 136: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 137: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 138: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 139: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 140: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 141: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 142: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 143: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 144: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 145: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 146: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 147: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 148: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 149: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 150: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 151: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 152: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 153: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 154: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 155: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 156: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 157: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 158: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 159: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 160: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 161: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 162: tiercel.v1.CatalogLoaded
+	(*AttachCatalog)(nil),            // 163: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 164: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 165: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 166: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 167: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 168: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 169: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 170: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 171: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 172: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 173: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 174: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 175: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 176: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 177: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 178: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 179: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 180: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 181: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 182: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 183: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 184: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 185: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 186: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 187: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 188: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 189: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 190: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 191: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 192: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 193: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 194: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 195: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 196: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 197: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 198: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 199: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 200: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 201: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 202: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 203: tiercel.v1.InstallLicenseReply
+	nil,                              // 204: tiercel.v1.Error.DetailsEntry
+	(*ScanVolumeReply_Record)(nil),   // 205: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 206: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 207: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 208: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 209: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 210: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 211: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 212: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 213: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 214: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 215: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 216: tiercel.v1.SetLifecycle
+	(*ChangeLink)(nil),               // 217: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 218: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 219: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 220: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 221: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 222: tiercel.v1.DueMove
+	(*LinkRef)(nil),                  // 223: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 224: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 225: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 226: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 227: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 228: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 229: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 230: tiercel.v1.Warning
+	(*EventPage)(nil),                // 231: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 232: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 233: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 234: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 235: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 236: tiercel.v1.Command
+	(*Settings)(nil),                 // 237: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 238: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 239: tiercel.v1.JobKind
+	(JobState)(0),                    // 240: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 241: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 242: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 243: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 244: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 245: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	203, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	204, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	206, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	207, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	207, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	208, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	208, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	209, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	210, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	209, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	210, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	211, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	206, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	207, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	206, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	207, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	211, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	212, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	212, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	213, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	213, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	214, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	215, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	214, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	215, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	216, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	216, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	217, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	208, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	209, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 41: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 42: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 43: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	209, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	210, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	210, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	211, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 46: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 47: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 48: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	217, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	210, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	218, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	211, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 51: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 52: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	215, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	216, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 54: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 55: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 56: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	218, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	219, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	220, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	221, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	209, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	219, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	220, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	221, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	222, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	210, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 62: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	222, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	223, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	223, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	224, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 65: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 66: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	224, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	210, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	225, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	211, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 69: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	225, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	226, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 71: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 72: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	226, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	227, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	210, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	228, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	61,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	229, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	230, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	231, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	227, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	228, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	211, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	229, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	62,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	230, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	231, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	232, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	40,  // 81: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	199, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	232, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	233, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	200, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	233, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	234, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 85: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 86: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	234, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	235, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 88: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
 	4,   // 89: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
 	39,  // 90: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
@@ -17496,255 +17574,256 @@ var file_messages_actors_proto_depIdxs = []int32{
 	44,  // 94: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 95: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 96: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	235, // 97: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	236, // 97: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 98: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	48,  // 99: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	208, // 100: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	226, // 101: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	61,  // 102: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	209, // 100: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	227, // 101: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	62,  // 102: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	50,  // 103: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	233, // 104: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	234, // 104: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 105: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	52,  // 106: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 107: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	54,  // 108: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 109: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	217, // 110: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	218, // 110: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 111: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	52,  // 112: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 113: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
 	7,   // 114: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	4,   // 115: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 116: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	59,  // 117: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	61,  // 118: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 119: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	60,  // 120: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	229, // 121: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	4,   // 122: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 123: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 124: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 125: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 126: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 127: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 128: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 129: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 130: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 131: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 132: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 133: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 134: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	4,   // 135: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 136: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	204, // 137: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	4,   // 138: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 139: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 140: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 141: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 142: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 143: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 144: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 145: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 146: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 147: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 148: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 149: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	236, // 150: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 151: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	217, // 152: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 153: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 154: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 155: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	228, // 156: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 157: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 158: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	50,  // 159: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 160: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 161: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 162: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 163: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	237, // 164: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 165: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	61,  // 166: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	228, // 167: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	99,  // 168: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	99,  // 169: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 170: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 171: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	101, // 172: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	50,  // 173: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	205, // 174: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	101, // 175: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 176: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 177: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 178: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	106, // 179: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	228, // 180: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	61,  // 181: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	210, // 182: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 183: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 184: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 185: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	101, // 186: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 187: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 188: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 189: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 190: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 191: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 192: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 193: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 194: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 195: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 196: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 197: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 198: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	122, // 199: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	117, // 200: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 201: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 202: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 203: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	238, // 204: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 205: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 206: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	122, // 207: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	231, // 208: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	117, // 209: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 210: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	239, // 211: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 212: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 213: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 214: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	126, // 215: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	60,  // 216: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 217: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 218: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 219: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	129, // 220: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	210, // 221: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 222: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	240, // 223: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 224: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	236, // 225: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 226: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 227: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	226, // 228: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 229: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 230: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 231: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	135, // 232: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	241, // 233: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
-	4,   // 234: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	242, // 235: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
-	4,   // 236: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 237: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	135, // 238: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 239: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 240: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 241: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	140, // 242: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 243: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 244: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 245: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	144, // 246: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 247: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 248: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	146, // 249: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	147, // 250: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 251: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 252: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 253: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	150, // 254: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	227, // 255: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 256: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 257: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 258: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	140, // 259: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 260: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	235, // 261: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 262: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 263: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 264: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 265: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 266: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	158, // 267: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	235, // 268: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	48,  // 269: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	235, // 270: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 271: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	243, // 272: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	50,  // 273: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 274: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 275: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 276: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 277: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 278: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 279: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 280: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 281: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 282: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 283: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	181, // 284: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 285: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 286: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 287: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 288: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	185, // 289: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 290: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 291: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 292: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 293: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	188, // 294: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	191, // 295: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	143, // 296: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	148, // 297: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	151, // 298: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	196, // 299: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 300: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 301: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	187, // 302: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 303: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 304: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 305: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 306: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	189, // 307: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	195, // 308: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	145, // 309: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	149, // 310: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	152, // 311: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	197, // 312: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 313: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 314: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 315: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 316: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	190, // 317: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	217, // 318: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 319: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	244, // 320: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 321: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	244, // 322: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 323: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 324: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	244, // 325: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 326: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 327: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	210, // 328: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 329: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 330: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 331: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	198, // 332: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 333: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	237, // 334: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	200, // 335: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	229, // 336: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 337: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 338: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 339: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	217, // 340: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	341, // [341:341] is the sub-list for method output_type
-	341, // [341:341] is the sub-list for method input_type
-	341, // [341:341] is the sub-list for extension type_name
-	341, // [341:341] is the sub-list for extension extendee
-	0,   // [0:341] is the sub-list for field type_name
+	2,   // 115: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
+	4,   // 116: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 117: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	60,  // 118: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	62,  // 119: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 120: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	61,  // 121: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	230, // 122: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 123: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 124: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 125: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 126: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 127: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 128: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 129: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 130: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 131: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 132: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 133: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 134: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 135: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	4,   // 136: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 137: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	205, // 138: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	4,   // 139: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 140: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 141: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 142: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 143: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 144: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 145: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 146: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 147: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 148: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 149: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 150: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	237, // 151: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 152: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	218, // 153: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 154: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 155: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 156: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	229, // 157: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 158: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 159: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	50,  // 160: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 161: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 162: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 163: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 164: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	238, // 165: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 166: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	62,  // 167: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	229, // 168: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	100, // 169: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	100, // 170: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 171: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 172: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	102, // 173: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	50,  // 174: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	206, // 175: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	102, // 176: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 177: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 178: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 179: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	107, // 180: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	229, // 181: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	62,  // 182: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	211, // 183: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 184: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 185: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 186: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	102, // 187: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 188: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 189: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 190: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 191: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 192: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 193: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 194: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 195: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 196: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 197: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 198: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 199: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	123, // 200: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	118, // 201: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 202: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 203: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 204: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	239, // 205: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 206: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 207: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	123, // 208: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	232, // 209: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	118, // 210: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 211: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	240, // 212: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 213: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 214: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 215: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	127, // 216: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	61,  // 217: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 218: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 219: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 220: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	130, // 221: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	211, // 222: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 223: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	241, // 224: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 225: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	237, // 226: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 227: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 228: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	227, // 229: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 230: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 231: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 232: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	136, // 233: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	242, // 234: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 235: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	243, // 236: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 237: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 238: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	136, // 239: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 240: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 241: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 242: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	141, // 243: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 244: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 245: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 246: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	145, // 247: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 248: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 249: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	147, // 250: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	148, // 251: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 252: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 253: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 254: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	151, // 255: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	228, // 256: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 257: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 258: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 259: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	141, // 260: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 261: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	236, // 262: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 263: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 264: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 265: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 266: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 267: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	159, // 268: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	236, // 269: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	48,  // 270: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	236, // 271: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 272: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	244, // 273: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	50,  // 274: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 275: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 276: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 277: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 278: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 279: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 280: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 281: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 282: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 283: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 284: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	182, // 285: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 286: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 287: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 288: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 289: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	186, // 290: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 291: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 292: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 293: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 294: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	189, // 295: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	192, // 296: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	144, // 297: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	149, // 298: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	152, // 299: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	197, // 300: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 301: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 302: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	188, // 303: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 304: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 305: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 306: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 307: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	190, // 308: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	196, // 309: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	146, // 310: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	150, // 311: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	153, // 312: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	198, // 313: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 314: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 315: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 316: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 317: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	191, // 318: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	218, // 319: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 320: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	245, // 321: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 322: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	245, // 323: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 324: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 325: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	245, // 326: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 327: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 328: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	211, // 329: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 330: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 331: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 332: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	199, // 333: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 334: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	238, // 335: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	201, // 336: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	230, // 337: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 338: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 339: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 340: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	218, // 341: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	342, // [342:342] is the sub-list for method output_type
+	342, // [342:342] is the sub-list for method input_type
+	342, // [342:342] is the sub-list for extension type_name
+	342, // [342:342] is the sub-list for extension extendee
+	0,   // [0:342] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -17764,7 +17843,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),
 	}
-	file_messages_actors_proto_msgTypes[183].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[184].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -17777,7 +17856,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[185].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[186].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -17796,7 +17875,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   204,
+			NumMessages:   205,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -27,7 +27,7 @@ const (
 )
 
 // assignSteps adds the new steps of the plan, and those still in progress, to the work of their jobs.
-func (r *Repair) assignSteps(work map[uint64]*messages.JobWork) {
+func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 	add := func(id uint64, s replication.Step) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
 			Id: id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why,
@@ -36,7 +36,7 @@ func (r *Repair) assignSteps(work map[uint64]*messages.JobWork) {
 	for _, s := range r.output.Steps {
 		key := replication.Copy{Volume: s.Volume, Node: s.Node}
 		if s.Kind == replication.RemoveReplica {
-			r.behind[s.Node] = ctx.Now()
+			r.behind[s.Node] = now
 		}
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
 			add(0, s)

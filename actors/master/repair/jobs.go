@@ -62,7 +62,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		}
 	}
 	r.startRebalance(ctx)
-	r.assignSteps(work)
+	r.assignSteps(ctx.Now(), work)
 	ctx.Request(ctx.Runtime().Local(r.cfg.MasterPath), run)
 }
 
