@@ -38,7 +38,9 @@ test("a tier is changed and reset, and files move to another one", async () => {
   await see("1, at least 1", third);
   await act("Change", "Save", { Reset: true }, third);
   await confirm("Change copies");
+  await act("Change", "Save", { "Path suffixes, one a line": "" }, third);
   await gone(third.getByText(".scratch"));
+  await see("/cache/", third);
   await act("Move files to a tier", "Move", { "Paths that begin with": "/shards/part-15", Tier: ["2"] });
   assert.equal((await get("/files/shards/part-159?receipt")).tier.asked, 2);
 });

@@ -23,7 +23,8 @@ function changeOf(tier: Tier, values: Values): Schema<"TierChange"> {
     prefixes: lines(values("prefixes")),
     suffixes: lines(values("suffixes")),
   });
-  if (values("reset")) return Object.fromEntries(fields.map(([name]) => [name, null]));
+  // For prefixes and suffixes null means none, not the default.
+  if (values("reset")) return { copies: null, min_copies: null, disk_preference: null };
   return Object.fromEntries(
     fields.filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(tier[name as keyof Tier])),
   );
@@ -48,7 +49,7 @@ const edit = (tier: Tier): Question => ({
       />
       <Field name="prefixes" label="Path prefixes, one a line" rows={3} value={tier.prefixes.join("\n")} />
       <Field name="suffixes" label="Path suffixes, one a line" rows={2} value={tier.suffixes.join("\n")} />
-      <Check name="reset">Reset all of these to their defaults</Check>
+      <Check name="reset">Reset copies and disk type to their defaults</Check>
     </>
   ),
   confirmLabel: "Save",
