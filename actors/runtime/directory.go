@@ -43,6 +43,14 @@ func (d *Directory) Peer(node model.NodeID, path string) *actor.PID {
 	return d.cluster.Get(string(node), path)
 }
 
+// PeerAt implements Runtime.
+func (d *Directory) PeerAt(address, path string) *actor.PID {
+	if address != d.lookup.system.Address() {
+		path = d.lookup.tree.wirePath(path)
+	}
+	return actor.NewPID(address, path)
+}
+
 // Master implements Runtime.
 func (d *Directory) Master(path string) *actor.PID { return d.Peer(masterIdentity, path) }
 

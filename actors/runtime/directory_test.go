@@ -42,6 +42,7 @@ func TestDirectory_ResolvesTheMasterAndAliases(t *testing.T) {
 	d.SetPeer("b", Place{Address: "b:7"})
 	d.SetMaster("b")
 	assert.Equal(t, PeerPID("b", "b:7", "foreman"), d.Master("repair"))
+	assert.Equal(t, actor.NewPID("b:7", "foreman"), d.PeerAt("b:7", "repair"))
 	d.SetMaster("self")
 	assert.Equal(t, system.NewLocalPID("repair"), d.Master("repair"))
 }

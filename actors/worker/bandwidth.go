@@ -3,8 +3,6 @@ package worker
 import (
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
@@ -32,7 +30,7 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 // requestBandwidth asks the master's node whether the job may fetch the piece now. A retry keeps the request number, so
 // that the bytes are granted only once.
 func (w *Worker) requestBandwidth(ctx *runtime.Context, s *settling) {
-	ctx.Request(actor.NewPID(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
+	ctx.Request(ctx.Runtime().PeerAt(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.bytes, Volume: s.req.Volume,
 	})
 	ctx.After(grantTimeout, settleDue{s.req.Volume, s.requestID})

@@ -16,7 +16,7 @@ import (
 // Limits of one pipeline. Its queue is limited by the volumes, through maxLagBytes.
 const (
 	windowBytes    = 64 << 20  // unacknowledged, all volumes together
-	windowMessages = 256       // the same in messages
+	windowMessages = 256       // unacknowledged, of each volume
 	maxMergedBytes = 256 << 10 // of a message that merges queued batches
 )
 
@@ -76,18 +76,29 @@ func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
 	}
 }
 
-// flush sends queued batches until the window is full.
+// flush sends queued batches until the window is full. A volume that has filled its own does not delay the others.
 func (p *pipeline) flush(ctx *runtime.Context) {
-	for len(p.queue) > 0 && p.flightBytes < windowBytes && len(p.flight) < windowMessages {
-		t := p.dequeue()
+	if len(p.queue) == 0 {
+		return
+	}
+	inFlight := make(map[stream]int)
+	for _, t := range p.flight {
+		inFlight[t.stream]++
+	}
+	for p.flightBytes < windowBytes {
+		i := slices.IndexFunc(p.queue, func(t *transfer) bool { return inFlight[t.stream] < windowMessages })
+		if i < 0 {
+			return
+		}
+		t := p.dequeue(p.queue[i])
 		p.flight, p.flightBytes = append(p.flight, t), p.flightBytes+t.end-t.offset
+		inFlight[t.stream]++
 		p.send(ctx, t.stream, t.records)
 	}
 }
 
-// dequeue removes the oldest batch from the queue, and merges it with the small batches that follow it in its stream.
-func (p *pipeline) dequeue() *transfer {
-	t := p.queue[0]
+// dequeue removes t from the queue, and merges it with the small batches that follow it in its stream.
+func (p *pipeline) dequeue(t *transfer) *transfer {
 	parts := [][]byte{t.records.Payload}
 	p.queue = slices.DeleteFunc(p.queue, func(next *transfer) bool {
 		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= maxMergedBytes

@@ -242,9 +242,6 @@ func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 		return
 	}
 	v.acknowledge(ctx, to, nil)
-	if m.end >= v.maxBytes {
-		return // the primary says when it is full
-	}
 	v.write(ctx)
 }
 

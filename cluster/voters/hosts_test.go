@@ -24,6 +24,8 @@ func TestPlan_PutsOneVoterOnEachHost(t *testing.T) {
 			[]uint64{1, 3, 5, 7, 8}},
 		{"voters that share a host are spread", "aaabbcc", []uint64{2, 1, 3}, nil, []uint64{1, 4, 6}},
 		{"they stay if there is no other host", "aaaa", []uint64{1, 2, 3}, nil, []uint64{1, 2, 3}},
+		{"also if the lost one was the second on its host", "aaab", []uint64{1, 2, 4}, []uint64{2}, []uint64{1, 3, 4}},
+		{"or has lost its log", "aab", []uint64{1, 9, 3}, nil, []uint64{1, 2, 3}},
 		{"and are still replaced", "aaaa", []uint64{1, 2, 3}, []uint64{3}, []uint64{1, 2, 4}},
 	} {
 		in := Input{Failover: true, Self: 1, Workers: workers(len(c.hosts)), Voters: c.voters}
@@ -49,4 +51,6 @@ func TestPlan_TheStandbyIsOnAnotherHostIfThereIsOne(t *testing.T) {
 	assert.Equal(t, []uint64{2}, Plan(in).Learners)
 	in.Workers[2].Host, in.Learners = "b", []uint64{2}
 	assert.Equal(t, []uint64{3}, Plan(in).Learners)
+	in.Workers[2].State, in.Learners = messages.WorkerState_UNREACHABLE, []uint64{3}
+	assert.Equal(t, []uint64{2}, Plan(in).Learners, "while that host is down")
 }

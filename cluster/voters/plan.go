@@ -71,9 +71,11 @@ func Plan(in Input) *Change {
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
 	need := size - len(stay)
 	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
-	if len(hosts) == 1 && size == 1 {
+	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
+	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
+	if size == 1 && len(candidates) == 0 {
 		candidates = crowded // a second disk still protects the log
-	} else if lack := len(left) - len(candidates); len(doubled) > 0 && lack > 0 {
+	} else if lack := len(left) - len(candidates); lack > 0 && (len(shared) > 0 || wiped && len(hosts) < size) {
 		// These voters share hosts already. A replacement on such a host is better than none.
 		candidates = append(candidates, crowded[:min(lack, len(crowded))]...)
 	}

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -78,7 +79,12 @@ func (r *Repair) scrubTargets(now time.Time) (out []*messages.ScrubTarget) {
 // onJobCrashed marks a job as failed. An older cluster has no such state: there the job stays active, and the
 // supervisor gives it a new actor after retryFailedAfter.
 func (r *Repair) onJobCrashed(ctx *runtime.Context, m *messages.JobCrashed) {
-	if j := r.job(m.Job); !remote(ctx) && j.Active() && r.cluster().ClusterVersion >= upgrade.FailedJobs {
+	if remote(ctx) {
+		return
+	}
+	// Its steps must not hold the slots for copies that other jobs need.
+	maps.DeleteFunc(r.copies, func(_ replication.Copy, a *assignment) bool { return a.JobID == m.Job })
+	if j := r.job(m.Job); j.Active() && r.cluster().ClusterVersion >= upgrade.FailedJobs {
 		r.endJob(ctx, j, messages.JobState_FAILED, m.Reason)
 	}
 }

@@ -121,14 +121,6 @@ func (n *Node) Local(path string) *actor.PID { return n.system.NewLocalPID(path)
 // has no network.
 func (n *Node) Address() string { return n.system.Address() }
 
-// PeerAt implements runtime.Runtime.
-func (n *Node) PeerAt(address, path string) *actor.PID {
-	if address == n.Address() {
-		return n.Local(path)
-	}
-	return actor.NewPID(address, path)
-}
-
 // Halt implements runtime.Runtime: nothing more is sent, the reason is logged, and the process ends. It never returns:
 // if OnHalt returns, the calling goroutine exits.
 func (n *Node) Halt(reason error) {

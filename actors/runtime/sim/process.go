@@ -86,9 +86,6 @@ func (p *process) Peer(node model.NodeID, path string) *actor.PID {
 // Address implements runtime.Runtime.
 func (p *process) Address() string { return p.system.Address() }
 
-// PeerAt implements runtime.Runtime.
-func (p *process) PeerAt(address, path string) *actor.PID { return actor.NewPID(address, path) }
-
 // Halt implements runtime.Runtime: the node crashes, and the caller is aborted.
 func (p *process) Halt(reason error) {
 	if !p.dead {
