@@ -34,8 +34,9 @@ func Of(nodes []string, rows []*messages.WorkerRow) Table {
 			if (row.State == messages.WorkerState_LEFT) != left {
 				continue
 			}
-			for _, word := range wordsFor(nodes[i], row) {
-				claims[word] = append(claims[word], nodes[i])
+			node := nodes[i]
+			for _, word := range wordsFor(node, row) {
+				claims[word] = append(claims[word], node)
 			}
 		}
 		for i, row := range rows {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -44,7 +45,7 @@ func printActors(out io.Writer, list api.Actors) error {
 			}
 			name, branch, below := strings.TrimPrefix(top.Path, parent), "├── ", "│   "
 			if parent == "" {
-				name, branch, below = top.Node, "", ""
+				name, branch, below = cmp.Or(top.NodeName, top.Node), "", ""
 			} else if end == len(rest) {
 				branch, below = "└── ", "    "
 			}
@@ -54,7 +55,8 @@ func printActors(out io.Writer, list api.Actors) error {
 		}
 	}
 	slices.SortStableFunc(list.Actors, func(a, b api.Actor) int {
-		return slices.Compare(strings.Split(a.Node+"/"+a.Path, "/"), strings.Split(b.Node+"/"+b.Path, "/"))
+		return cmp.Or(cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.Node, b.Node),
+			slices.Compare(strings.Split(a.Path, "/"), strings.Split(b.Path, "/")))
 	})
 	printTree(list.Actors, "", "")
 	for _, node := range list.Unreachable {

@@ -88,7 +88,7 @@ func TestHelpAndCompletion_OfWhatIsNotThereIsWrongUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"completion tcsh": `there is no completion for "tcsh"; there is one for bash, fish, powershell, zsh`,
 		"completion":      "a shell is missing",
-		"help nosuchverb": "there is no verb \"nosuchverb\" below 'tiercel'; there are audit, backup, ",
+		"help nosuchverb": "there is no verb \"nosuchverb\" below 'tiercel'; there are actors, audit, backup, ",
 		"help stauts":     "did you mean status?",
 		"help config ste": "there is no verb \"ste\" below 'tiercel config'; did you mean set?",
 		"help put a":      "'tiercel put' has none below it",

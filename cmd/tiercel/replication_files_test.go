@@ -62,5 +62,5 @@ func TestReplicationFiles_CompletesTheState(t *testing.T) {
 	words, _ := newCLI(t).offered("replication files --state ")
 	assert.Equal(t, "stranded damaged lost", words)
 	words, _ = newCLI(t).offered("jobs --state ")
-	assert.Equal(t, "running paused done cancelled", words)
+	assert.Equal(t, "running paused done cancelled failed", words)
 }

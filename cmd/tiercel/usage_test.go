@@ -13,7 +13,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		want string
 	}{
 		{"", "a verb is missing"},
-		{"frobnicate", `unknown command "frobnicate"; there are audit, `},
+		{"frobnicate", `unknown command "frobnicate"; there are actors, audit, `},
 		{"upload a.bin /models/", "did you mean put?\nTry 'tiercel put a.bin /models/', and see 'tiercel put --help'."},
 		{"cat /models/a", "did you mean get?\nTry 'tiercel get /models/a -', and see"},
 		{"delete /a /b", "did you mean rm?\nTry 'tiercel rm /a /b', and see"},

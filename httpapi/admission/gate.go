@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"slices"
 	"sync"
 
 	"tiercel/cluster/model"
@@ -155,10 +156,7 @@ func (g *Gate) remove(s *Session) {
 
 func (g *Gate) count(c Claim, change int) {
 	shares := c.shares()
-	for i, share := range shares {
-		if i > 0 && share == shares[i-1] {
-			continue
-		}
+	for _, share := range slices.Compact(shares[:]) {
 		if n := g.held[share] + change; n > 0 {
 			g.held[share] = n
 		} else {
