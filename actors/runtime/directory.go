@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -124,10 +125,10 @@ func (p *provider) publish() {
 	defer p.mu.Unlock()
 	if p.changed.Load() {
 		members := make(cluster.Members, 0, len(p.members))
-		for m := range maps.Values(p.members) {
-			members = append(members, m.Member)
+		for _, node := range slices.Sorted(maps.Keys(p.members)) {
+			members = append(members, p.members[node].Member)
 		}
-		p.cluster.MemberList.UpdateClusterTopology(members) // sorts them
+		p.cluster.MemberList.UpdateClusterTopology(members)
 		p.changed.Store(false)
 	}
 }

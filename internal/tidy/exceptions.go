@@ -38,6 +38,14 @@ var exceptions = []exception{
 		"supervision at the root is told of failures on the goroutines of the actors that failed",
 	},
 	{
+		"actors/runtime/directory.go", []string{"lock"},
+		"all actors of a node share its cluster, and update it from their goroutines",
+	},
+	{
+		"actors/runtime/tree.go", []string{"lock"},
+		"actors register on their own goroutines when they start and stop",
+	},
+	{
 		"actors/runtime/internal/conformance", []string{"lock"},
 		"test code that runs on both runtimes, on real threads on the live one",
 	},
