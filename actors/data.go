@@ -31,12 +31,12 @@ type Data struct {
 	wal *wal.Log // opened by the latest start of the log actor
 }
 
-// firstTerm is the term of a founder's first snapshot, at snapshot.FirstIndex.
+// firstTerm is the term of a new cluster's first snapshot, at snapshot.FirstIndex.
 const firstTerm = 1
 
-// OpenData opens or creates a data directory. A new directory founds a cluster, unless joins is set. Damaged volumes
-// cause no error here; the worker reports them later. A directory that has lost its log is refused as corrupt and left
-// unchanged.
+// OpenData opens or creates a data directory. A new directory bootstraps a cluster, unless joins is set. Damaged
+// volumes cause no error here; the worker reports them later. A directory that has lost its log is refused as corrupt
+// and left unchanged.
 func OpenData(fs vfs.FS, random io.Reader, joins bool) (*Data, error) {
 	dir, err := datadir.OpenToStart(fs, random, joins)
 	if err != nil {
@@ -71,8 +71,8 @@ func (d *Data) prepare() error {
 	return err
 }
 
-// found turns the directory of a node that waits for a cluster into that of a founder. The change of node.yaml is the
-// commit point: if the node crashes after it, the next start writes the first snapshot.
+// found bootstraps a cluster in the directory of a node that is waiting for one. The change of node.yaml is the commit
+// point: if the node crashes after it, the next start writes the first snapshot.
 func (d *Data) found(cluster model.ClusterID) error {
 	err := d.Dir.UpdateNode(func(n *datadir.NodeFile) {
 		if n.ClusterID == "" {

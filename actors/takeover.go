@@ -21,10 +21,10 @@ type Takeover struct {
 	ClusterID  model.ClusterID
 	Generation uint64 // the new one
 	Fork       string // empty in a plan
-	At         uint64 // the log goes on after this entry
+	At         uint64 // the log continues after this entry
 	Committed  uint64 // entries up to here are known to be committed
 	Voted      bool   // this node was a voter, not a standby
-	// Superseded are the Raft ids of the members that are left behind for good.
+	// Superseded are the Raft ids of the members that are permanently excluded.
 	Superseded []uint64
 	// Left counts the data that only the superseded nodes hold. If it is nil, LeftUnknown says why counting failed.
 	Left        *recovery.Left
@@ -34,8 +34,8 @@ type Takeover struct {
 }
 
 // TakeOver makes the stopped node of a data directory the only voter of its cluster, one generation higher, based on
-// its own log (docs/design.md "Voters"). It is for a cluster whose other voters are gone for good. If one of them still
-// runs, the cluster splits in two. If apply is false, it only returns the plan.
+// its own log (docs/design.md "Voters"). It is for a cluster whose other voters are permanently lost. If one of them
+// still runs, the cluster splits in two. If apply is false, it only returns the plan.
 //
 // Errors are model.Error: unavailable when the directory is in use, corrupt when it is
 // damaged, conflict when there is nothing to take over or this node may not.

@@ -32,7 +32,7 @@ type Options struct {
 	HeartbeatTicks     int
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // of log between two catalog snapshots
-	SnapshotChunkBytes int   // collected in one step beside writes
+	SnapshotChunkBytes int   // collected in one step, between writes
 	MaxVolumeBytes     uint64
 	ReserveBytes       uint64 // of the disk kept free of new content
 	CapacityBytes      uint64 // cap on what is used; 0: the whole file system
@@ -54,7 +54,7 @@ type Options struct {
 	BrakeShare         float64              // share of missing workers for the storm brake
 	ArchiveEvery       time.Duration        // between two pieces of the commit journal; 0: no archive of the catalog
 	CheckpointAfter    int                  // pieces of journal; 0: the default
-	HandOverAfter      int                  // heartbeat intervals until the lead goes to a better candidate; 0: never
+	HandOverAfter      int                  // heartbeat intervals until a better candidate becomes leader; 0: never
 	Failover           bool                 // allows more than one voter
 	Settings           *messages.Settings   // of a new cluster
 	License            *messages.SetLicense // of a new cluster, verified; nil: none, which is the level free

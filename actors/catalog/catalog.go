@@ -19,7 +19,8 @@ type Config struct {
 	Path            string // of this actor, on every node
 	LogPath         string
 	CoordinatorPath string // receives the outcomes of commands that this node proposed
-	// ChunkBytes is how much of a snapshot is collected in one step beside writes, which wait for at most one step.
+	// ChunkBytes is how much of a snapshot is collected in one step. Writes are applied between steps, so they wait for
+	// at most one step.
 	ChunkBytes int
 	// Loaded, if not nil, is called each time the state machine has been loaded. The simulator's checkers use it to
 	// inspect the catalog and the voters between messages.

@@ -238,7 +238,7 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 	}
 }
 
-// findExtents returns one page of the extents that lie in the given volumes.
+// findExtents returns one page of the extents stored in the given volumes.
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
 	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
 	if c.cat.Indexed() {

@@ -32,14 +32,14 @@ type member struct {
 	node     *sim.Node
 	joined   bool
 	direct   Direct
-	received []proto.Message // by its log, its coordinator, and whoever asks for the test
+	received []proto.Message // by its log, its coordinator, and the actor that sends the test's requests
 }
 
 type actorFunc func(ctx *runtime.Context, msg any)
 
 func (f actorFunc) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
-// newRig starts a node whose first snapshot is that of a founder, and others that hold nothing.
+// newRig starts a node with the initial snapshot of a new cluster, and other nodes that are empty.
 func newRig(t *testing.T, seed uint64, others int) *rig {
 	r := &rig{t: t, world: sim.NewWorld(seed, sim.Options{})}
 	conf, err := messages.MarshalDeterministic(&raftpb.ConfState{Voters: []uint64{1}})

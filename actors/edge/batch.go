@@ -18,7 +18,7 @@ import (
 type BatchAnswer = func(index int, path string, reply *messages.PutReply, err error)
 
 // PutBatch stores many files. It gathers items in groups and sends them to the gateway while it reads the next (see
-// shouldFlush). The groups under way have at most model.MaxBatchGroupItems items and one extent of content together.
+// shouldFlush). Together, the groups in flight hold at most model.MaxBatchGroupItems items and one extent of content.
 // Items larger than one extent are stored one by one, as by Put.
 //
 // An item that is refused does not fail the others. PutBatch returns what ended the batch early: a broken body, no
@@ -81,16 +81,16 @@ type groupOutcome struct {
 }
 
 const (
-	// A group is sent at firstItems or firstBytes if no other group is under way.
+	// A group is sent at firstItems or firstBytes if no other group is in flight.
 	firstItems, firstBytes = 32, 128 << 10
-	// While other groups are under way, a group is sent at pieceItems or pieceBytes, because every group costs its own
+	// While other groups are in flight, a group is sent at pieceItems or pieceBytes, because every group costs its own
 	// messages and may cost its own syncs.
 	pieceItems, pieceBytes = 256, 512 << 10
 	pieceClass             = 2 // of buffers with pieceBytes
 )
 
 // shouldFlush reports whether a group that is being read goes to the gateway before an item with next bytes. If not, it
-// goes on to grow.
+// keeps growing.
 func (b *batching) shouldFlush(next int64) bool {
 	items, size := len(b.group.items), b.group.size()
 	if len(b.underWay) == 0 {
@@ -99,7 +99,7 @@ func (b *batching) shouldFlush(next int64) bool {
 	return (items >= pieceItems || size > 0 && size+next > pieceBytes) && b.fits()
 }
 
-// fits reports whether the group may be stored beside those under way.
+// fits reports whether the group may be stored concurrently with the groups in flight.
 func (b *batching) fits() bool {
 	return b.items+len(b.group.items) <= model.MaxBatchGroupItems && b.bytes+b.group.size() <= model.MaxExtentBytes
 }
@@ -218,7 +218,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 	return nil
 }
 
-// buffer is Client.buffer. Before it waits for credit it waits for the groups under way, whose credit others may be
+// buffer is Client.buffer. Before it waits for credit it waits for the groups in flight, whose credit others may be
 // waiting for.
 func (b *batching) buffer(class int) (*buffer, error) {
 	if buf := b.client.credit.try(b.req.Tenant, b.from, class); buf != nil {
@@ -230,8 +230,8 @@ func (b *batching) buffer(class int) (*buffer, error) {
 	return b.client.buffer(b.ctx, b.req.Tenant, b.from, class)
 }
 
-// flush sends the group to the gateway. Before that it waits until the groups under way leave room for it, and have no
-// item with one of its paths, so that items of the same path keep their order.
+// flush sends the group to the gateway. It first waits until the groups in flight leave room for it and share no path
+// with it, so that items of the same path keep their order.
 func (b *batching) flush() (err error) {
 	if len(b.group.items) == 0 {
 		b.giveBack()
@@ -264,7 +264,7 @@ func (b *batching) flush() (err error) {
 	return nil
 }
 
-// again reports whether an item of the group has the path of one under way.
+// again reports whether an item of the group has the same path as an item in flight.
 func (b *batching) again() bool {
 	return slices.ContainsFunc(b.group.items, func(it item) bool {
 		_, there := b.paths[it.path]
@@ -302,7 +302,7 @@ func (g *group) puts(tenant string) []*messages.Put {
 	return out
 }
 
-// awaitAll waits for all groups under way.
+// awaitAll waits for all groups in flight.
 func (b *batching) awaitAll() (err error) {
 	for len(b.underWay) > 0 {
 		if e := b.await(); err == nil {
@@ -322,7 +322,7 @@ func (b *batching) reap() error {
 	return nil
 }
 
-// await waits for the oldest group under way, and answers its items. It returns an error if none of them was stored
+// await waits for the oldest group in flight and answers its items. It returns an error if none of them was stored
 // because there is no master or no answer: the next group would fail, too.
 func (b *batching) await() error {
 	g := b.underWay[0]

@@ -17,8 +17,8 @@ import (
 	"tiercel/store/volume"
 )
 
-// Asker sends a request to an actor and waits for the reply that names it. It gives up when ctx ends, or soon
-// after the budget in the request's header.
+// Asker sends a request to an actor and waits for the matching reply. It gives up when ctx ends, or soon after the
+// budget in the request's header.
 type Asker interface {
 	Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error)
 }
@@ -33,7 +33,7 @@ type Config struct {
 	Volumes     *volume.Store
 	Node        string                        // id of this node
 	Worker      func(model.NodeID) *actor.PID // the worker of a node
-	BodyCredit  int64                         // bytes of bodies held at once
+	BodyCredit  int64                         // maximum bytes of bodies held in memory
 	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
 	Ready       func() (ok bool, reason string)
 	// Outside reports whether the node belongs to no cluster yet. It may be nil.

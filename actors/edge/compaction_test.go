@@ -14,7 +14,7 @@ import (
 // A real node: most of what its volumes hold is deleted, so they are emptied and
 // dropped, and what is left reads as before.
 func TestClient_ReadsWhatCompactionHasMoved(t *testing.T) {
-	// Beside a second open volume, the first one might never become full.
+	// If a second volume were open, the first might never become full.
 	n, _ := start(t, t.TempDir(), 0, func(o *actors.Options) { o.MaxVolumeBytes, o.VolumesOpen = 1<<20, 1 })
 	const files, bytes = 24, 150_000
 	for i := range files {

@@ -77,7 +77,7 @@ func (c *bodyCredit) acquire(ctx context.Context, tenant string, from credit.Par
 }
 
 // buffer returns a buffer, and waits for credit if there is a master. Without a master no credit is freed, so it
-// returns no_master at once.
+// returns no_master immediately.
 func (c *Client) buffer(ctx context.Context, tenant string, from credit.Part, class int) (*buffer, error) {
 	if b := c.credit.try(tenant, from, class); b != nil {
 		return b, nil

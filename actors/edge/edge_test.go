@@ -43,7 +43,7 @@ func TestClient_WhatGoesInComesOutAtEverySize(t *testing.T) {
 	assert.True(t, bytes.Equal(last, n.read(t, "/models/declared")), "after a restart")
 }
 
-// broken ends early, or with an error of its own.
+// broken is a reader that ends early or returns a given error.
 type broken struct {
 	io.Reader
 	err error

@@ -6,8 +6,8 @@ import (
 	"tiercel/messages"
 )
 
-// ReadLink answers a query about a link. It waits for a master. With asMaster it returns no_master at once unless this
-// node is the master.
+// ReadLink answers a query about a link. It waits for a master. With asMaster it returns no_master immediately unless
+// this node is the master.
 func (c *Client) ReadLink(
 	ctx context.Context, ref *messages.LinkRef, query *messages.LinkQuery, asMaster bool,
 ) (*messages.LinkPage, error) {

@@ -17,8 +17,8 @@ const (
 	localPause = time.Second
 )
 
-// localReads tracks whether this node's disk answers reads. A system call that hangs cannot be ended, so its reader
-// turns to other members, and later readers do so at once.
+// localReads tracks whether this node's disk answers reads. A system call that hangs cannot be interrupted, so its
+// reader falls back to other replicas, and later readers skip the local disk.
 type localReads struct {
 	slots [64]atomic.Int64 // when a read began, in unix nanoseconds; 0: free
 	next  atomic.Uint32
@@ -66,7 +66,7 @@ func (l *localReads) hangs(now time.Time) bool {
 var pieces = sync.Pool{New: func() any { return new([]byte) }}
 
 // readHere reads from this node's copy. If other members have the content, too, it gives up after localTimeout. The
-// abandoned read then goes on in a buffer of its own.
+// abandoned read then continues in a separate buffer.
 func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, others bool) ([]byte, error) {
 	read := func(dst []byte) ([]byte, error) {
 		return c.cfg.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C, from, to, dst)

@@ -33,7 +33,7 @@ type held struct {
 	checkLost []*messages.LostRange // content of which the catalog says that no copy exists
 }
 
-// learn stores rows of volumes, and which of their members are away.
+// learn stores volume rows and records which of their members are offline.
 func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -125,9 +125,9 @@ func (h *holders) of(volume uint64) held {
 	return h.rows[volume]
 }
 
-// How long a reader waits for one member. In the first round it soon tries the next member. Members that are away get a
-// short try after the others, because they may have just come back. The last round is patient,
-// unless the only copy is on a worker that is down.
+// How long a reader waits for one member. In the first round it soon tries the next member. Offline members are tried
+// last, with a short timeout, because they may have just come back. The last round is patient, unless the only copy is
+// on a worker that is down.
 const (
 	firstTimeout = time.Second
 	awayTimeout  = 200 * time.Millisecond

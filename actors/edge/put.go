@@ -189,7 +189,7 @@ func (p *putting) flush(ctx context.Context) error {
 	}
 	p.sendPart(ctx)
 	var err error
-	// This wait ends, because parts under way return their credit when they are durable. A body in several parts is a
+	// This wait ends, because parts in flight return their credit when they are durable. A body in several parts is a
 	// large one, whatever length was declared.
 	p.buf, err = p.client.credit.acquire(ctx, p.owner(), credit.Shared, classFor(min(p.remaining(), 64<<10)))
 	return err
@@ -212,7 +212,7 @@ func (p *putting) remaining() int64 {
 	return p.req.Size - p.size
 }
 
-// sendPart sends the buffer as the next part. Only one part is under way at a time, so parts arrive in order.
+// sendPart sends the buffer as the next part. Only one part is in flight at a time, so parts arrive in order.
 func (p *putting) sendPart(ctx context.Context) {
 	buf, outcome := p.buf, make(chan error, 1)
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
@@ -234,7 +234,7 @@ func (p *putting) sendPart(ctx context.Context) {
 	}()
 }
 
-// await waits for the part under way, if there is one.
+// await waits for the part in flight, if there is one.
 func (p *putting) await() error {
 	if p.inFlight == nil {
 		return nil

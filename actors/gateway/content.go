@@ -197,7 +197,7 @@ type target struct {
 	primary            string
 }
 
-// appendTo sends content to a volume's primary and watches it, so that the writes are retried at once if it dies.
+// appendTo sends content to a volume's primary and watches it, so that the writes are retried immediately if it dies.
 func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRecords) {
 	pid := ctx.Runtime().Peer(model.NodeID(t.primary), g.cfg.VolumePath(t.volume, t.generation))
 	if key := pid.Address + "/" + pid.Id; g.watched[key] == 0 {

@@ -245,7 +245,7 @@ func (g *Gateway) late(o *op) error {
 		"the time ran out before the write could be committed; nothing was stored")
 }
 
-// resendAll repeats every step under way to a new master.
+// resendAll resends every pending step to a new master.
 func (g *Gateway) resendAll(ctx *runtime.Context) {
 	g.beginReq = 0
 	if !g.serving() {

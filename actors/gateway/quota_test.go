@@ -44,7 +44,7 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 				require.EqualValues(t, 5, m.Session)
 				begun = append(begun, m.Items...)
 				reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
-				for _, item := range m.Items { // refused for good, and then a late word of the first try
+				for _, item := range m.Items { // a final rejection, then a late grant for the first attempt
 					reply.Grants = append(reply.Grants,
 						&messages.BeginGrant{
 							Item: item.Item, Error: &messages.Error{Code: "quota_exceeded", Message: "full"},

@@ -238,8 +238,8 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 	g.admit(ctx, m.Header, o)
 }
 
-// givenUp turns "upload not found" into a retryable error. The catalog drops the uploads of a node that is away for too
-// long.
+// givenUp turns "upload not found" into a retryable error. The catalog drops the uploads of a node that is offline for
+// too long.
 func givenUp(err error) error {
 	if model.CodeOf(err) != model.CodeNotFound {
 		return err

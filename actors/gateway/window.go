@@ -5,7 +5,7 @@ package gateway
 type window struct {
 	last uint64
 	low  uint64
-	open map[uint64]bool // above low: true while under way
+	open map[uint64]bool // above low: true while in flight
 }
 
 // next hands out a sequence.

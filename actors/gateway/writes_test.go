@@ -79,7 +79,7 @@ func (r *writeRig) mouth(node, name string) func(proto.Message) {
 	return func(m proto.Message) { rt.(runtime.Host).System().Root.Send(pid, say{m}) }
 }
 
-// coordinate grants each content a volume of its own, opens sessions, and keeps the commands.
+// coordinate grants a separate volume for each content, opens sessions, and keeps the commands.
 func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.Begin:

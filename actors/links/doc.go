@@ -2,7 +2,7 @@
 //
 // A link is driven by the master's node of the cluster in which it was added. That node sends the changes of its own
 // cluster and fetches those of the other, with the same code: both are a Site. All progress is in the two catalogs, and
-// stamps decide what is applied, so a step can be repeated, or done by two nodes at once.
+// stamps decide what is applied, so a step can be repeated, or done by two nodes concurrently.
 //
 // It is blocking code above actors/edge, supervised by actors/master/link. It gets time and goroutines from an Env, so
 // the simulator runs it deterministically. No lock is held while it waits.

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// window is how many pieces a lane has under way.
+	// window is how many pieces a lane has in flight.
 	window = 8
 	// pagePieces is how many pieces of content a page of a queue has, unless its last file is larger.
 	pagePieces = 16

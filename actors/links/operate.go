@@ -274,8 +274,8 @@ func errTwoWay() error { return conflict("both clusters of a two-way link take w
 // promotionEpochs is how far a promotion raises the epoch: above any switch that this cluster has missed.
 const promotionEpochs = 3
 
-// Promote makes this cluster the source at once, without the other one. In the answer, CompleteUntilUnixMs is the
-// moment up to which it has all changes of the old source.
+// Promote makes this cluster the source immediately, without involving the other cluster. In the answer,
+// CompleteUntilUnixMs is the moment up to which it has all changes of the old source.
 func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatus, error) {
 	page, err := s.named(ctx, name)
 	if err != nil {

@@ -33,7 +33,7 @@ type session struct {
 	row     *messages.LinkRow // when the session began
 	walk    atomic.Pointer[messages.LinkWalk]
 	stride  atomic.Uint64 // bytes per call, adapted to recent throughput
-	sending sync.Map      // paths whose parts are under way
+	sending sync.Map      // paths whose parts are being sent
 
 	mu     sync.Mutex
 	bucket pace.Bucket // of both directions together

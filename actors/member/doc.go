@@ -9,7 +9,7 @@
 // the cluster is not the node's own, if the node has left the cluster, if an operator took the cluster over while the
 // node was offline, or if the node created a second cluster by mistake (address.go).
 //
-// Invariants: a node that was started to join never founds a cluster; an announcement of an older epoch changes
+// Invariants: a node that was started to join never bootstraps a cluster; an announcement of an older epoch changes
 // nothing; no other actor runs before the node is admitted.
 //
 // Read first: member.go (messages), greet.go (joining), serve.go (heartbeats).

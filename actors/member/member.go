@@ -33,7 +33,7 @@ type Config struct {
 	UpdateNode        func(func(*datadir.NodeFile)) error
 	// HoldsLog reports whether the data directory has ever had a log.
 	HoldsLog func() (bool, error)
-	// Found makes this node the founder of a cluster, which begins with License. It blocks.
+	// Found bootstraps a cluster on this node, with License as its initial licence. It blocks.
 	Found   func(model.ClusterID) error
 	License *messages.LicenseRow
 	// Announced, if not nil, is called with the reason why this node is not admitted yet.
@@ -71,7 +71,7 @@ type Member struct {
 	answered  map[string]bool
 	first     time.Time // of the first answer
 	admission admission
-	founding  bool // this process was chosen to found the cluster
+	founding  bool // this process was chosen to bootstrap the cluster
 
 	peers          map[string]*peer // by node, this one excluded
 	master         *messages.MasterReady

@@ -19,7 +19,7 @@ type rosterSync struct {
 	known        uint64 // the roster has every change up to this one
 	newest       uint64 // newest change that the master has announced
 	generation   uint64 // of the log that the indexes belong to
-	requestID    uint64 // id of the request under way, or 0
+	requestID    uint64 // id of the request in flight, or 0
 	requestedAt  time.Time
 	emptyReplies int // requests in a row that brought nothing new
 }

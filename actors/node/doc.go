@@ -2,6 +2,6 @@
 // Then the log, catalog, worker and gateway run until the node stops. The master tree runs while this node leads the
 // log.
 //
-// It only starts and stops its children. It never runs two master trees at once: the tree of a new epoch starts after
-// the old one has stopped.
+// It only starts and stops its children. It never runs two master trees concurrently: the tree of a new epoch starts
+// after the old one has stopped.
 package node

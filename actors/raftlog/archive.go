@@ -60,7 +60,7 @@ func (l *Log) onWantSnapshot(ctx *runtime.Context, m *messages.WantSnapshot) {
 	if !slices.ContainsFunc(l.snapshotWaiters, ctx.Sender().Equal) {
 		l.snapshotWaiters = append(l.snapshotWaiters, ctx.Sender())
 	}
-	// A snapshot under way may have begun too early for this request. Then the sender repeats it.
+	// A snapshot in progress may have started too early for this request. In that case the sender retries.
 	if !l.snapshotting {
 		l.storage.wanted = true
 		l.maybeSnapshot(ctx)

@@ -14,8 +14,8 @@ import (
 )
 
 // awaited is the wait for the newest committed entry that this voter has heard of, while no voter in contact has it.
-// This can only happen if a disk was restored from an older state: otherwise one voter of every quorum has the entry. A
-// voter that is away probably has it, and if it comes back in time, nothing is lost.
+// This can only happen if a disk was restored from an older state: otherwise one voter of every quorum has the entry.
+// An offline voter probably has it, and if that voter returns in time, nothing is lost.
 type awaited struct {
 	waited time.Duration // counted in ticks, so a node that stands still does not wait
 	on     string        // nodes that probably have the entry; "" if there is no wait
@@ -32,7 +32,7 @@ const (
 func (l *Log) awaitFor() time.Duration { return max(awaitAtLeast, awaitIntervals*l.interval()) }
 
 // awaitCommitted is called every tick. When the wait is over, the voters in contact elect the one with the newest log.
-// The missing changes are made again when a node that has them comes back (recovery.Redo).
+// The missing changes are replayed when a node that has them returns (recovery.Redo).
 func (l *Log) awaitCommitted(ctx *runtime.Context) {
 	a := &l.history.awaited
 	if l.leader != raft.None {
@@ -92,8 +92,8 @@ func (l *Log) newestInContact(ctx *runtime.Context) logconf.Position {
 	return newest
 }
 
-// nodesWithEntry names the voters that last reported a log with the awaited entry. If there are none, it names all
-// voters that are away.
+// nodesWithEntry lists the voters that last reported a log with the awaited entry. If there are none, it lists all
+// offline voters.
 func (l *Log) nodesWithEntry(ctx *runtime.Context) string {
 	var have, away []string
 	for _, id := range l.conf.Voters {

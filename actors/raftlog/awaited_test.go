@@ -24,7 +24,7 @@ func TestLog_ACommittedEntryThatNoVoterInContactHasIsAwaitedAndThenGivenUp(t *te
 			r.until("it is not committed", func() bool { return knows.applied(n) && forgetful.applied(n) })
 		}
 		r.world.Run(time.Second) // the lagging one misses its leader
-		// The log went on in a later term, in which the forgetful one has voted.
+		// The log continued in a later term, in which the forgetful node voted.
 		term := lagging.term() + 1
 		last := knows.now.applied
 		knows.node.Crash(false)

@@ -46,7 +46,7 @@ type history struct {
 	replaced     bool               // the cluster has other entries in place of some that are committed here
 	leaving      map[uint64]*leaver // members that want to give up their logs
 	released     uint64             // the member that this leader allows to give up its log
-	passedLeadAt time.Time          // when this leader last tried to pass the lead on
+	passedLeadAt time.Time          // when this leader last tried to transfer leadership
 	givingUp     bool               // the log is being given up: no more messages under this Raft id
 	hadLeader    bool               // there was a leader since this node started, or its term was raised
 }
@@ -117,8 +117,8 @@ func (l *Log) canSpare(ctx *runtime.Context, member uint64) bool {
 	return spare
 }
 
-// transferLeadIfRestored transfers the lead to another voter if the disk of this node was restored. This node can only
-// give up its log when another leader allows it.
+// transferLeadIfRestored transfers leadership to another voter if the disk of this node was restored. This node can
+// only give up its log when another leader allows it.
 func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	d, self := &l.history, l.cfg.RaftID
 	if d.restored != "" && l.alone() && l.ownTermDone {
@@ -329,8 +329,8 @@ func (l *Log) onRestoredNoted(ctx *runtime.Context, m *restoredNoted) {
 	}
 }
 
-// resetProgress makes the leader find out again how far this log reaches. The leader assumes that this node still has
-// the lost entries, and would never send them. A higher term ends that assumption.
+// resetProgress makes the leader probe for the last index of this log. The leader assumes that this node still has the
+// lost entries, and would never send them. A higher term ends that assumption.
 func (l *Log) resetProgress(ctx *runtime.Context, m *messages.RaftMessages) {
 	l.seeTerm(m.From, m.Term+1)
 	l.advanceAll(ctx)

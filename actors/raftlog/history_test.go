@@ -10,7 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// others are the members beside m.
+// others returns all members except m.
 func (r *rig) others(m *member) (out []*member) {
 	for _, other := range r.members {
 		if other != m {
@@ -30,7 +30,7 @@ func TestLog_AVoterThatHasForgottenSomethingStaysAsLongAsTheOthersAreNoMajority(
 		r.proposeMany(10)
 		away.node.Crash(false)
 		if seed%2 == 0 {
-			r.world.Run(time.Second) // the leader knows that it is away
+			r.world.Run(time.Second) // the leader knows that it is down
 		}
 		forgetful.restoreDisk(old)
 		last := r.command()

@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// updateLeader follows who leads. A new leader holds back reads until an entry of its own term is applied.
+// updateLeader tracks the current leader. A new leader holds back reads until an entry from its term is applied.
 func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	if s == nil {
 		return

@@ -60,7 +60,8 @@ func (l *Log) hasNoLeader(now time.Time) bool {
 	return false
 }
 
-// isStandby reports whether this node is a learner beside a single voter. An operator can make it the master.
+// isStandby reports whether this node is a learner in a cluster with a single voter. An operator can make it the
+// master.
 func (l *Log) isStandby() bool {
 	return len(l.conf.Voters) == 1 && slices.Contains(l.conf.Learners, l.cfg.RaftID)
 }

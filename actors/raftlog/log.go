@@ -89,7 +89,7 @@ type Log struct {
 	snapshotRows    uint64 // of the catalog at its newest snapshot; 0 before the first since the start
 	bytesSinceSnap  int64
 	snapshotting    bool
-	hurried         bool         // the catalog was told to hurry with the snapshot under way
+	hurried         bool         // the catalog was told to hurry with the snapshot in progress
 	previous        uint64       // index of the snapshot before the newest
 	snapshotWaiters []*actor.PID // get the outcome of the next snapshot
 
@@ -124,7 +124,7 @@ func New(cfg Config) *Log {
 type tick struct{}
 type retryDisk struct{}
 
-// Receive handles one message. Meanwhile there is no read index, because any message may add voters or end the lead.
+// Receive handles one message. Meanwhile there is no read index, because any message may add voters or end leadership.
 func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.cfg.ReadIndex(0)
 	l.handle(ctx, msg)

@@ -12,7 +12,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// newPair is a lone voter and the learner beside it, which has all that was proposed.
+// newPair returns a single voter and a learner that has all proposed entries.
 func newPair(t *testing.T, seed uint64, every int64) (r *rig, voter, standby *member) {
 	r = newRig(t, seed, 2, 1, func(m *member) { m.every = every })
 	voter, standby = r.members[0], r.members[1]

@@ -104,7 +104,7 @@ func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*me
 	return nil
 }
 
-// onTransfer transfers the lead to another voter if that voter has caught up.
+// onTransfer transfers leadership to another voter if that voter has caught up.
 func (l *Log) onTransfer(ctx *runtime.Context, m *messages.TransferLeadership) {
 	err := l.transfer(ctx, m.RaftId)
 	ctx.Reply(&messages.TransferLeadershipReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})

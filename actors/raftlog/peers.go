@@ -186,8 +186,8 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 	}
 }
 
-// onSuperseded ends this process if it is a member of the log and meets a higher generation: the cluster was taken over
-// while this node was away, and its log may be a fork.
+// onSuperseded stops this process if it is a member of the log and sees a higher generation: the cluster was taken over
+// while this node was offline, and its log may be a fork.
 func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, node string) {
 	id := l.cfg.Identity()
 	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {

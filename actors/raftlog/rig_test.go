@@ -352,7 +352,7 @@ func (r *rig) leader() *member {
 	return found
 }
 
-// command has one logged, whoever leads, and returns its number.
+// command commits a command through the current leader and returns its number.
 func (r *rig) command() uint64 {
 	r.t.Helper()
 	for range 20 {

@@ -58,7 +58,7 @@ func (l *Log) onCandidateRanks(m *messages.CandidateRanks) {
 func (l *Log) rank() uint32 {
 	own, ok := l.silence.ranks[l.cfg.RaftID]
 	if !ok {
-		// After a restart no voter has a rank. Without an order all would campaign at once.
+		// After a restart no voter has a rank. Without an order they would all campaign simultaneously.
 		return uint32(len(l.conf.Voters) + max(0, slices.Index(l.conf.Voters, l.cfg.RaftID)))
 	}
 	if r, ok := l.silence.ranks[l.silence.lost]; ok && r < own {
@@ -122,7 +122,7 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 }
 
 // outOfDate reports whether this node has lost its vote without knowing it. A master of a later term than this log
-// knows does not list it as a candidate: it was replaced while it was away.
+// knows does not list it as a candidate: it was replaced while it was offline.
 func (l *Log) outOfDate() bool {
 	_, ranked := l.silence.ranks[l.cfg.RaftID]
 	return l.silence.epoch > l.term && len(l.silence.ranks) > 0 && !ranked

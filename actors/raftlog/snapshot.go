@@ -17,8 +17,8 @@ import (
 // truncated is the outcome of deleting old segments of the log.
 type truncated struct{ err error }
 
-// maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one.
-// It hurries a snapshot under way if a follower waits, or if the log that a restart must apply grows too long.
+// maybeSnapshot makes the catalog take a snapshot if the log has grown enough, or if a follower needs a newer one. It
+// hurries a running snapshot if a follower waits, or if the log that a restart must apply grows too long.
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	if l.snapshotting && !l.hurried && (l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor) {
 		l.hurried = true
@@ -86,8 +86,8 @@ func (l *Log) onTruncated(ctx *runtime.Context, m *truncated) {
 }
 
 // beginInstall makes the catalog fetch the snapshot that a message of the leader refers to. It returns false if Raft
-// can handle the message at once. Only one snapshot is fetched at a time; the leader repeats later ones. There is
-// no time limit: the catalog reports a download that stands still.
+// can handle the message immediately. Only one snapshot is fetched at a time; the leader repeats later ones. There is
+// no time limit: the catalog reports a download that stalls.
 func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 	meta := m.GetSnapshot().GetMetadata()
 	if m.GetTerm() < l.term || meta.GetIndex() <= l.committed {

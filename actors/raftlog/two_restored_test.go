@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// One of them leads. It passes the lead on to a voter that stays, or lets another one go first.
+// One of the restored voters is the leader. It transfers leadership to a voter that stays, or lets another restored
+// voter go first.
 func TestLog_OfSeveralRestoredVotersOneGoesFirstThoughOneOfThemLeads(t *testing.T) {
 	for seed := range uint64(24) {
 		r := newRig(t, 30+seed, 3, 3)

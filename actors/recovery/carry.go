@@ -54,7 +54,7 @@ func (s *sources) sorted() []archive.Item {
 	})
 }
 
-// addExport adds the parts in a file that Export has written. Each part has a checksum of its own.
+// addExport adds the parts in a file that Export has written. Each part has a separate checksum.
 func (s *sources) addExport(from Dir) error {
 	f, err := from.FS.OpenReadOnly(from.Name)
 	if err != nil {

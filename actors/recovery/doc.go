@@ -6,7 +6,7 @@
 // It also sets a log aside that its node must not follow any more (GiveUpLog), and repeats the changes that only this
 // log had (Redo).
 //
-// It has no rules of its own: cluster/archive decides which checkpoint and journal to use, and cluster/catalog how a
+// It contains no rules: cluster/archive decides which checkpoint and journal to use, and cluster/catalog how a
 // recovered catalog differs. It refuses a directory with an intact log, because a take-over would lose less, and
 // directories of different clusters.
 //

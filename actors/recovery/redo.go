@@ -36,7 +36,7 @@ type Cluster interface {
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 }
 
-// Redone counts the changes that were made again.
+// Redone counts the replayed changes.
 type Redone struct {
 	Created  int // files stored at their path
 	Replaced int // files stored in place of the version that they had replaced before

@@ -13,7 +13,7 @@ import (
 	"tiercel/messages"
 )
 
-// asideCluster has one more node, with volumes that it has set aside.
+// asideCluster has one more node, which holds quarantined volumes.
 type asideCluster struct {
 	playedCluster
 	busy  int // so many questions are not answered in time

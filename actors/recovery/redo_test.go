@@ -19,7 +19,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// playedCluster has one tenant, and went on at entry 100 without what the node knows.
+// playedCluster has one tenant. Its log continued from entry 100, without the changes that the node has.
 type playedCluster struct {
 	files     map[string]*messages.FileRow
 	room      int  // so many more files fit

@@ -41,7 +41,7 @@ func (s *Shell) Receive(inner actor.Context) {
 	msg := inner.Message()
 	defer s.guard(msg)
 	if s.stopping && !deliveredWhileStopping(msg) {
-		return // protoactor goes on delivering; a child spawned now would never be stopped
+		return // protoactor keeps delivering; a child spawned now would never be stopped
 	}
 	switch m := msg.(type) {
 	case *timer:
@@ -143,8 +143,8 @@ func (s *Shell) onTerminated(m *actor.Terminated) {
 // that no supervisor logs it again.
 type failed struct{ reason any }
 
-// guard logs a panic once, with its stack, and passes it to the supervisor. A panic while ending is only logged:
-// protoactor's stop or restart must go on.
+// guard logs a panic once, with its stack, and passes it to the supervisor. A panic during shutdown is only logged:
+// protoactor's stop or restart must continue.
 func (s *Shell) guard(msg any) {
 	r := recover()
 	if r == nil {

@@ -119,7 +119,7 @@ func (s *Shell) onRestartChild(m *restartChild) {
 	restart(s.host.System(), m.child.pid)
 }
 
-// restartMessage makes a failed actor begin again; its mailbox stays.
+// restartMessage restarts a failed actor; its mailbox is kept.
 var restartMessage = &actor.Restart{}
 
 func restart(system *actor.ActorSystem, pid *actor.PID) {

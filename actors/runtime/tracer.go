@@ -17,8 +17,8 @@ type Tracer interface {
 	Renumbered(self, from *actor.PID, request, number uint64)
 }
 
-// Renumbered says that this actor passes a request of from on under a number of its own. Traces need it to find the
-// request in a batch. It does nothing while tracing is off.
+// Renumbered records that this actor forwards a request, received from the given sender, under a new number. Traces
+// need it to find the request in a batch. It does nothing while tracing is off.
 func (c *Context) Renumbered(from *actor.PID, request, number uint64) {
 	if t := c.shell.tracer; t != nil {
 		t.Renumbered(c.Self(), from, request, number)

@@ -38,7 +38,7 @@ type client struct {
 	shown   map[string]uint64 // highest applied index seen, by gateway incarnation
 }
 
-// step is the operation under way, which may take several messages.
+// step is the operation in progress, which may take several messages.
 type step struct {
 	op      operation
 	keyed   string // Idempotency-Key, of puts that are repeated until answered
@@ -50,7 +50,7 @@ type step struct {
 	file    *messages.FileAttributes
 	items   []operation // of a batch
 	puts    []*messages.Put
-	burst   *pipelined // writes under way at the same time
+	burst   *pipelined // writes in flight at the same time
 	req     proto.Message
 }
 
@@ -264,7 +264,7 @@ func (c *client) onMutation(ctx *runtime.Context, m *messages.MutationReply) {
 // written records the outcome of a write.
 func (c *client) written(ctx *runtime.Context, h *messages.Header, out output) {
 	if b := c.now.burst; b != nil && !b.recordOutcome(h.GetRequest(), out, c.story.world.Elapsed()) {
-		return // others are under way
+		return // others are still in flight
 	}
 	c.finish(ctx, out)
 }

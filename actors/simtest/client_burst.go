@@ -14,7 +14,7 @@ const maxBurst = 6
 // replies. They must take effect in this order (invariant 9).
 type burst struct{ client, number, place int }
 
-// pipelined are the writes of one burst: each has a request of its own.
+// pipelined are the writes of one burst. Each is a separate request.
 type pipelined struct {
 	first    uint64 // request of the first write; the others follow
 	left     int
@@ -46,7 +46,7 @@ func (c *client) prepareBurst(s *step) {
 	}
 }
 
-// sendBurst sends all writes of the burst at once.
+// sendBurst sends all writes of the burst without waiting for replies.
 func (c *client) sendBurst(ctx *runtime.Context) {
 	b, to := c.now.burst, c.gateway(ctx)
 	b.first, b.left = c.request+1, len(b.sent)

@@ -89,7 +89,7 @@ func (p *probe) transitions(node string) []*messages.WorkerTransition {
 
 func TestStory_ADeadWorkerIsDegradedUnreachableAndDecommissionedInTime(t *testing.T) {
 	p := newClusterProbe(t, 3, 5)
-	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 	victim := p.story.hosts[4]
 	if victim == p.story.master() {
 		victim = p.story.hosts[3]

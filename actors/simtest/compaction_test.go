@@ -113,8 +113,7 @@ func TestStory_CompactionEmptiesDeadVolumesAndDropsThem(t *testing.T) {
 	}
 }
 
-// Everything goes on while volumes are emptied: clients write, move and delete, and
-// the master dies again and again.
+// Compaction runs under load: clients write, move and delete, and the master crashes repeatedly.
 func TestStory_CompactionGoesOnThroughFailoversWhileClientsWrite(t *testing.T) {
 	for seed := range uint64(6) {
 		p := newClusterProbe(t, 920+seed, 3)
@@ -229,7 +228,7 @@ func TestStory_ACommitThatComesAfterItsVolumeWasRetiredGoesElsewhere(t *testing.
 			return volume != 0
 		}, 5*time.Second)
 		if row := p.volumes()[volume]; row == nil || row.Members[0].Node == string(away.name) {
-			continue // it will be sealed because its primary is away
+			continue // it will be sealed because its primary is down
 		}
 		p.story.world.Cut(away.name, m.name)
 		p.host = m
@@ -261,8 +260,8 @@ func TestStory_ACommitThatComesAfterItsVolumeWasRetiredGoesElsewhere(t *testing.
 	assert.Greater(t, late, 3, "writes were late")
 }
 
-// The new copies of what is moved are durable before the log names them, whatever
-// their tier asks of a write: the old ones were.
+// The new copies of moved data are durable before the log references them, even if their tier does not require durable
+// writes, because the old copies were durable.
 func TestStory_CompactionNeverTradesADurableCopyForOneInMemory(t *testing.T) {
 	moved := 0
 	for seed := range uint64(8) {

@@ -20,8 +20,7 @@ func (p *probe) part(upload, part uint64, body []byte) {
 	require.Nil(p.t, r.Error, "%v", r.Error)
 }
 
-// What an upload has staged, and a file of many pieces, lie in volumes that are
-// emptied while the upload goes on and the file is there.
+// Compaction empties volumes that hold the staged parts of an unfinished upload and the pieces of an existing file.
 func TestStory_UploadsUnderWayAreMovedAlong(t *testing.T) {
 	for seed := range uint64(4) {
 		p := newClusterProbe(t, 880+seed, 3)

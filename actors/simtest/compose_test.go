@@ -73,7 +73,7 @@ func TestStory_AFileComposedOfOthersIsWholeOrAbsent(t *testing.T) {
 	assert.Positive(t, refused)
 }
 
-// The file is made again before its parts are deleted again, although some of them are on no disk of the old master.
+// The compose is replayed before the deletion of its parts, even though the old master does not store all of the parts.
 func TestStory_AFileComposedInALostPartOfTheLogIsMadeAgain(t *testing.T) {
 	for number := range uint64(3) {
 		c := newForgetfulCluster(t, 1270+number)

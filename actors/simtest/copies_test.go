@@ -15,8 +15,8 @@ import (
 	"tiercel/store/volume"
 )
 
-// Found by seed 200222: a reopening was logged, the worker never heard of it, and the
-// volume was sealed as its holder was away. Its copy was left alone for ever.
+// Found by seed 200222: a reopening was logged, the worker never heard of it, and the volume was sealed because that
+// worker was offline. Its copy was never settled.
 func TestStory_AnOnlyCopyThatNeverSawItsReopeningIsSettledUpToThere(t *testing.T) {
 	c := newCopies(t, 521)
 	h := c.story.hosts[0]
@@ -196,8 +196,8 @@ func TestStory_ADroppedCopyCanBeSetAside(t *testing.T) {
 	assert.Contains(t, string(c.fileOn(c.host, "quarantine/volume-900.1/reason.txt")), "a test")
 }
 
-// Found by seeds: a worker that was cut off while its volume was sealed and given to
-// others still had it open, refused each delete, and kept the copy for good.
+// Found by seeds: a worker that was cut off while its volume was sealed and given to others still had it open, refused
+// each delete, and kept the copy forever.
 func TestStory_ACopyThatStillTakesAppendsIsFencedAndDropped(t *testing.T) {
 	c := newCopies(t, 507)
 	const gen = 5

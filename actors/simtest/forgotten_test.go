@@ -31,7 +31,7 @@ type forgetfulCluster struct {
 	known                      uint64    // number of the next volume, as far as forgetful knows
 }
 
-// patientInterval is so long that no voter is replaced while it is away for a moment.
+// patientInterval is so long that a voter that is briefly offline is not replaced.
 const patientInterval = 3 * time.Second
 
 func newForgetfulCluster(t *testing.T, seed uint64) *forgetfulCluster {
@@ -73,7 +73,7 @@ func (c *forgetfulCluster) beginLostPeriod() {
 	c.story.world.Run(time.Second)
 }
 
-// endLostPeriod lets the two voters that know nothing of it elect a master, while the old one is away.
+// endLostPeriod lets the two voters that know nothing of it elect a master, while the old one is down.
 func (c *forgetfulCluster) endLostPeriod() {
 	c.t.Helper()
 	require.Contains(c.t, c.master.conf().Voters, c.laggingID, "no other node has taken its place")
@@ -89,7 +89,7 @@ func (c *forgetfulCluster) endLostPeriod() {
 	c.host = c.story.master()
 }
 
-// volumeFiles returns the bytes of the copies on a host, those that were set aside included, by name.
+// volumeFiles returns the bytes of the copies on a host, including quarantined ones, by name.
 func (h *host) volumeFiles(t *testing.T) map[string][]byte {
 	t.Helper()
 	out := make(map[string][]byte)

@@ -14,14 +14,14 @@ import (
 	"tiercel/messages"
 )
 
-// A disk that hangs fails nothing and answers nothing, and its process goes on sending
-// heartbeats. Found with a frozen file system under a real node: tier 1 stood still.
+// A hung disk returns neither errors nor results, and its process keeps sending heartbeats. Found with a frozen file
+// system under a real node: tier 1 stalled.
 func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 	const hang = 18 * time.Second
 	for i := range 4 {
 		t.Run(fmt.Sprint("node ", i+1), func(t *testing.T) {
 			p := newProbeOf(t, Params{Seed: 1200, Nodes: 4, Still: true})
-			p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+			p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 			stored := map[string]string{}
 			slowest := time.Duration(0)
 			through := func(h *host, round int) {

@@ -270,7 +270,7 @@ func TestStory_APausedJobCopiesNothingAndACancelledOneTakesBackWhatItBegan(t *te
 		Header: p.header(), Id: id, To: messages.JobState_PAUSED,
 	})
 	require.Nil(t, l.Error)
-	p.story.world.Run(3 * time.Second) // what was under way
+	p.story.world.Run(3 * time.Second) // let work in progress finish
 	waiting := p.bringing(id)
 	p.story.world.Run(20 * time.Second)
 	assert.Equal(t, waiting, p.bringing(id), "what it has begun waits, and it begins nothing")

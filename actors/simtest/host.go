@@ -58,8 +58,7 @@ var ordinaryDelay = sim.Span{Min: 50 * time.Microsecond, Max: 2 * time.Milliseco
 
 var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 
-// addHost boots a new machine with an empty disk: the first founds the cluster,
-// the others join it.
+// addHost boots a new machine with an empty disk: the first bootstraps the cluster, the others join it.
 func (s *story) addHost() *host {
 	return s.addHostWith(vfs.NewMemFS(s.params.Seed<<8 + uint64(len(s.hosts)+1)))
 }

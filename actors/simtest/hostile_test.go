@@ -82,8 +82,8 @@ func TestHostile_NoMessageOfAnotherNodeOfAnEarlierEpochBreaksOrChangesAnything(t
 	assert.Empty(t, p.story.catalogAt(0).Verify())
 }
 
-// A peer that speaks of an epoch beyond all others is obeyed, as a new master is: whoever
-// has a certificate can keep a node from its master. It can break nothing.
+// A peer that announces the highest epoch is accepted as the new master, so any peer with a certificate can cut a node
+// off from its master. It cannot break an actor.
 func TestHostile_NoMessageAtTheEndsOfItsRangesBreaksAnActor(t *testing.T) {
 	for seed, number := range []uint64{math.MaxUint64, math.MaxInt64, 1 << 32} {
 		p := newProbe(t, uint64(seed+2))

@@ -121,8 +121,8 @@ func (p *probe) workersOf(h *host) []string {
 	return nodes
 }
 
-// The master dies, the licence ends before there is another, and everything that keeps
-// data and gives it out goes on.
+// The master dies and the licence expires before a new master is elected. All operations that preserve or serve data
+// keep working.
 func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *testing.T) {
 	p := filled(t, 552, 6)
 	require.Nil(t, p.install(license.Enterprise, 10*time.Second).Error)

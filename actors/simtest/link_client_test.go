@@ -65,7 +65,7 @@ func (w *twoSites) editOf(path string, row *messages.FileRow) *edit {
 	return nil
 }
 
-// linkClientTimeout bounds a write in a site without faults of its own, whatever happens to the line or the other site.
+// linkClientTimeout bounds a write in a site with no local faults, whatever happens to the line or the other site.
 const linkClientTimeout = time.Second
 
 // editor changes a path whose file is old, or nil. It returns its edits and their outcome.

@@ -66,7 +66,7 @@ type site struct {
 	due      map[*edit]string    // the edits that it must have, and why
 }
 
-// siteNode is what one process runs beside its actors.
+// siteNode holds the components that a process runs in addition to its actors.
 type siteNode struct {
 	*coroutines
 	site  *site

@@ -229,7 +229,7 @@ func TestLink_ClientsDoNotNoticeACutOfHours(t *testing.T) {
 			w.a.must((*siteNode).changeAny)
 		}
 		w.world.Run(time.Second)
-		for _, s := range w.sites() { // their clocks go on, and idle time costs nothing
+		for _, s := range w.sites() { // their clocks keep running, and idle time costs nothing
 			s.hosts[0].node.Pause(30 * time.Minute)
 		}
 		w.world.Run(30*time.Minute + 5*time.Second)

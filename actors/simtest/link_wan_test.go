@@ -20,7 +20,7 @@ const (
 // wan is the line between two sites.
 type wan struct {
 	delay    time.Duration // of one way: between this and twice as much
-	cuts     int           // under way
+	cuts     int           // in progress
 	rough    int           // if positive, calls arrive late or twice, and answers are lost
 	lateTill time.Duration // all late calls have arrived by then
 

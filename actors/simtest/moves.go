@@ -32,7 +32,8 @@ func (s *story) joinList(h *host) []string {
 	return list
 }
 
-// move crashes some hosts at once, and gives them other addresses before they start again: new ones, or each other's.
+// move crashes several hosts simultaneously and gives them other addresses before they start again: new ones, or each
+// other's.
 func (s *story) move(hosts []*host, swap, powerLoss bool) {
 	var had []string
 	for _, h := range hosts {

@@ -57,7 +57,7 @@ func TestStory_AClusterHasAMasterAgainAfterItsNodesCameBackWithOtherAddresses(t 
 // hear because it could not listen says nothing about the master.
 func TestStory_ANodeThatStoodStillForAMomentElectsNobody(t *testing.T) {
 	p := newClusterProbe(t, 1250, 3)
-	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 	before := p.story.master().catalog.Cluster()
 	for range 40 {
 		for _, h := range p.story.hosts {

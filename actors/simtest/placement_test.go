@@ -16,7 +16,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// join boots a new machine with a type of disk, a large one, in a rack of its own.
+// join boots a new machine with a large disk of the given type, in a separate rack.
 func (p *probe) join(disk string) *host {
 	s := p.story
 	h := &host{story: s, number: len(s.hosts) + 1, tune: func(opt *actors.Options) {

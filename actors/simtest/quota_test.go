@@ -59,7 +59,7 @@ func (p *probe) finishUpload(path string, upload uint64, bytes uint64) *messages
 	}).Error
 }
 
-// appended is how much lies in all volumes of the probe's node, wanted or not.
+// appended returns the bytes stored in all volumes of the probe's node, live or dead.
 func (p *probe) appended() (bytes uint64) {
 	for _, state := range p.host.data.Volumes.States() {
 		bytes += state.End
@@ -123,7 +123,7 @@ func TestStory_AWriteUnderWayKeepsItsRoomUntilItEnds(t *testing.T) {
 	assert.Zero(t, p.quota().ReservedBytes, "nothing of it came")
 	require.Nil(t, p.put("/models/a", "a", nil).Error)
 
-	// A put that was refused for another reason gives its room back at once.
+	// A put that was refused for another reason releases its reservation immediately.
 	for range 5 {
 		r := p.put("/models/new", "x", &messages.Conditions{MustExist: true})
 		require.Equal(t, string(model.CodePreconditionFailed), r.Error.GetCode())
@@ -169,7 +169,7 @@ func TestStory_AMoveOntoAnotherFileCountsWhatIsLeft(t *testing.T) {
 	require.Nil(t, p.put("/models/c", "c", nil).Error, "there is room again")
 }
 
-// others are the hosts beside the master.
+// others returns all hosts except the master.
 func (p *probe) others() []*host {
 	var out []*host
 	for _, h := range p.story.hosts {
@@ -213,7 +213,7 @@ func TestStory_AfterAFailoverWhatWasStagedIsReservedOnce(t *testing.T) {
 
 func TestStory_WhatAGatewayHadReservedIsFreeWhenItIsGone(t *testing.T) {
 	p := newClusterProbe(t, 34, 3)
-	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate, and stays
+	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate and is stable
 	master := p.story.master()
 	dies := p.others()[0]
 	p.host = dies

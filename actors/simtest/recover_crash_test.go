@@ -17,7 +17,7 @@ import (
 	"tiercel/store/wal"
 )
 
-// founded reads what a start of the founder would find.
+// founded loads the snapshot that the bootstrap node would start from.
 func founded(t *testing.T, fs vfs.FS) (cat *rules.Catalog, meta snapshot.Meta) {
 	t.Helper()
 	indexes, err := snapshot.List(fs)

@@ -17,7 +17,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// options name the disks of all hosts, the founder's first.
+// recoverOptions returns options that list the disks of all hosts, starting with the bootstrap host.
 func (s *story) recoverOptions(founder *host, apply bool) recovery.Options {
 	opt := recovery.Options{Random: randomReader{s.random}, Now: s.world.Now(), Apply: apply}
 	for _, h := range append([]*host{founder}, s.hosts...) {
@@ -78,7 +78,7 @@ func (p *probe) remove(path string) {
 	}).Error)
 }
 
-// lostAndFound lists what lies under /lost+found.
+// lostAndFound lists the paths under /lost+found.
 func (p *probe) lostAndFound() (paths []string) {
 	p.t.Helper()
 	r := ask[*messages.ListReply](p, gatewayPath, &messages.List{
@@ -128,7 +128,7 @@ func TestStory_AllVotersLoseTheirLogsAndEveryFileIsThereAgain(t *testing.T) {
 		t.Run(fmt.Sprintf("%d nodes", nodes), func(t *testing.T) {
 			p := newClusterProbe(t, 900+uint64(i), nodes)
 			want := p.mixed(12)
-			p.story.world.Run(2 * time.Second) // checkpoints, compaction and moves go on
+			p.story.world.Run(2 * time.Second) // checkpoints, compaction and moves continue
 			for path, value := range p.mixed(4) {
 				want[path] = value
 			}
@@ -261,7 +261,7 @@ func TestRecover_RefusesWhatAnotherWayMissesLessOf(t *testing.T) {
 	assert.ErrorContains(t, err, "--catalog")
 }
 
-// backup fetches a snapshot of the catalog, as `tiercel backup` does, into a disk of its own.
+// backup fetches a snapshot of the catalog, as `tiercel backup` does, onto a separate disk.
 func (p *probe) backup() recovery.Dir {
 	p.t.Helper()
 	made := ask[*messages.PrepareBackupReply](p, gatewayPath, &messages.PrepareBackup{Header: p.header()})
@@ -286,7 +286,7 @@ func (p *probe) backup() recovery.Dir {
 
 func TestStory_ABackupFromBeforeMovesIsRestoredAndNewerVolumesAreScanned(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 950, Nodes: 5, Still: true})
-	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 	want := p.mixed(12)
 	file := p.backup()
 	applied := p.story.master().catalog.Applied()

@@ -16,9 +16,9 @@ import (
 	"tiercel/messages"
 )
 
-// In the part of the log that is lost, files that nobody touched were moved to other volumes, and the old
-// ones were dropped. The cluster looks for them in the old ones. Of some, only the other nodes have the
-// content, in volumes that they have set aside.
+// In the part of the log that is lost, files that nobody touched were moved to other volumes, and the old ones were
+// dropped. The cluster looks for them in the old ones. For some files, the content exists only in quarantined volumes
+// on the other nodes.
 func TestStory_WhatCompactionMovedInALostPartOfTheLogIsReadableAgain(t *testing.T) {
 	for number := range uint64(2) {
 		p := newProbeOf(t, Params{Seed: 1260 + number, Nodes: 3})

@@ -22,7 +22,7 @@ import (
 	"tiercel/messages"
 )
 
-// asker lets the edge of a node ask simulated actors: the world goes on until there is an answer.
+// asker lets the edge of a node send requests to simulated actors. It runs the simulation until the reply arrives.
 type asker struct{ probe *probe }
 
 func (a asker) Ask(_ context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
@@ -185,7 +185,7 @@ func TestStory_ALogIsGivenUpWhereverTheNodeIsKilledMeanwhile(t *testing.T) {
 	c := newForgetfulCluster(t, 1240)
 	c.story.world.Run(time.Second)
 	c.beginLostPeriod()
-	c.story.world.Run(2 * patientInterval) // the volumes of the voter that is away are replaced
+	c.story.world.Run(2 * patientInterval) // the volumes of the offline voter are replaced
 	lost := c.putMany("lost", 10)
 	c.story.world.Run(time.Second)
 	c.endLostPeriod()
@@ -292,7 +292,7 @@ func TestStory_WhatWasDeletedMakesRoomForWhatIsStoredAgain(t *testing.T) {
 	}
 }
 
-// Both know the same changes: whoever is second finds them made.
+// Both nodes have the same changes. The second node finds them already replayed.
 func TestStory_TwoNodesMakeTheSameChangesAgain(t *testing.T) {
 	for number := range uint64(2) {
 		p := newProbeOf(t, Params{Seed: 1230 + number, Nodes: 5, Still: true})

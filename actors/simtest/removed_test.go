@@ -11,10 +11,9 @@ import (
 	"tiercel/messages"
 )
 
-// A voter that is being replaced can still be elected while the change is under way, by
-// the joint set. When the change is done it must not go on as a leader that nobody can
-// follow and that is heard by all: the cluster had a silent master for good. Seed
-// 1795568003.
+// A voter that is being replaced can still be elected by the joint configuration while the change is in progress. It
+// must step down when the change completes. Otherwise all nodes hear a leader that none can follow, and the master
+// stays unresponsive forever. Seed 1795568003.
 func TestStory_ALeaderThatIsReplacedAsAVoterStepsDown(t *testing.T) {
 	p := newClusterProbe(t, 13, 4)
 	m := p.story.master()

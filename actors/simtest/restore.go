@@ -169,7 +169,7 @@ func (h *host) votes() bool {
 		slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 }
 
-// standby is the host of the learner beside the master.
+// standby returns the host of the master's standby learner.
 func (s *story) standby() *host {
 	m := s.master()
 	for _, h := range s.currentHosts() {

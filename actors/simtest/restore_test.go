@@ -67,7 +67,7 @@ func TestStory_AVoterWhoseDiskWasRestoredVotesAgainUnderAnotherID(t *testing.T) 
 		p.requireThere(paths)
 		p.wholeAgain("it is back with its volumes")
 
-		// It counts: without another one the cluster goes on.
+		// The node counts toward the quorum: the cluster survives the loss of another voter.
 		p.story.other(victim, p.story.master()).turnOff(false)
 		p.story.world.Run(2 * time.Second)
 		p.host = p.story.master()
@@ -134,7 +134,7 @@ func TestStory_AVoterWhoseDiskWasRestoredAndThatLeadsPassesTheLeadOn(t *testing.
 		p.host = victim
 		kept := ask[*messages.PromoteWorkerReply](p, gatewayPath,
 			&messages.PromoteWorker{Header: p.header(), Node: string(victim.name)})
-		require.Nil(t, kept.Error) // no better candidate takes the lead from it
+		require.Nil(t, kept.Error) // no better candidate takes over leadership
 		master.turnOn()
 		require.True(t, p.story.world.RunUntil(func() bool {
 			return victim.votes() && victim.data.Dir.Identity().RaftID != id
@@ -147,8 +147,8 @@ func TestStory_AVoterWhoseDiskWasRestoredAndThatLeadsPassesTheLeadOn(t *testing.
 	}
 }
 
-// The others know a later start of the node than the disk does. Nobody else is that node, so it comes back
-// as one whose disk was restored at once; whether it was a voter or held only volumes.
+// The cluster has seen a later start of the node than its disk records. No other process has that identity, so the node
+// rejoins immediately as a restored node, whether it was a voter or only held volumes.
 func TestStory_ANodeThatWasStartedSinceTheSnapshotOfItsDiskComesBack(t *testing.T) {
 	for number := range 6 {
 		p := newProbeOf(t, Params{Seed: 1300 + uint64(number), Nodes: 4, Still: true})

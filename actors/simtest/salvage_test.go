@@ -38,7 +38,7 @@ func (p *probe) spoil(row *messages.VolumeRow) {
 	p.host = p.story.master()
 }
 
-// jobsEnd waits until no job is running or paused: a job that has done its work is looked at once more.
+// jobsEnd waits until no job is running or paused: a job is checked one more time after it finishes its work.
 func (p *probe) jobsEnd() {
 	p.t.Helper()
 	var open []*messages.JobRow

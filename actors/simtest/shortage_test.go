@@ -90,8 +90,8 @@ func TestStory_AChangedTierNamesItsJobAndWhatTheClusterCannotGive(t *testing.T) 
 	assert.Empty(t, same.Warnings, "it was so before")
 }
 
-// The lead goes to a better candidate by itself, too, and nobody who changes something then
-// should have to try again.
+// Leadership also moves to a better candidate automatically. A client that makes a change during the transfer should
+// not have to retry.
 func TestStory_ATierThatIsChangedWhileTheLeadGoesElsewhereIsChanged(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 34, Nodes: 3, Still: true})
 	for round := range 30 {

@@ -19,7 +19,7 @@ func TestStory_WritesLeaveASlowDiskAlone(t *testing.T) {
 	for i := range 5 {
 		t.Run(fmt.Sprint("node ", i+1), func(t *testing.T) {
 			p := newProbeOf(t, Params{Seed: 1300, Nodes: 5, Still: true})
-			p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+			p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 			slow := p.story.hosts[i]
 			p.host = p.story.hosts[(i+1)%5]
 			stored := map[string]string{}
@@ -66,7 +66,7 @@ func TestStory_WritesLeaveASlowDiskAlone(t *testing.T) {
 func TestStory_OfThreeNodesASlowOneHoldsUpOnlyWhatNeedsACopyOnEach(t *testing.T) {
 	const delay = 150 * time.Millisecond
 	p := newProbeOf(t, Params{Seed: 1310, Nodes: 3, Still: true})
-	p.story.world.Run(25 * heartbeatInterval) // the lead has gone to the best candidate
+	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 	slow := p.story.master()
 	p.host = p.story.hosts[slow.number%3]
 	written := 0

@@ -55,7 +55,7 @@ func TestStory_ARetryAfterItsWindowBringsNoOldVersionBack(t *testing.T) {
 	session := openSession(p)
 	old := extentsOf(p, "/models/a", "old", nil)
 	require.Empty(t, repeat(p, session, 1, 0, old).Code)
-	// The window moves on: sequence 1 is answered for good.
+	// The window advances: the client confirms the reply to sequence 1.
 	require.Empty(t, repeat(p, session, 2, 1, extentsOf(p, "/models/other", "x", nil)).Code)
 	require.Nil(t, p.put("/models/a", "new", nil).Error)
 
@@ -105,8 +105,8 @@ func TestStory_ACommitThatNamesAnOldGenerationIsRefusedAfterARestart(t *testing.
 	assert.Empty(t, p.value("/models/late"))
 }
 
-// A lone voter answers ReadIndex at once, with what it remembers of the commit
-// index, and that lags. Nothing acknowledged may be missing below the answer.
+// A lone voter answers ReadIndex immediately from its stored commit index, which lags. The returned index must cover
+// every acknowledged write.
 func TestStory_NoReadIsAnsweredBelowWhatWasAcknowledgedBeforeARestart(t *testing.T) {
 	for seed := range uint64(10) {
 		p := newProbe(t, 60+seed)
@@ -137,7 +137,7 @@ func TestStory_NoReadIsAnsweredBelowWhatWasAcknowledgedBeforeARestart(t *testing
 func TestStory_WritesToOnePathTakeEffectInTheOrderTheyCame(t *testing.T) {
 	for seed := range uint64(20) {
 		p := newProbe(t, 30+seed)
-		for n := range 10 { // all sent at once; a delete needs no bytes and could overtake
+		for n := range 10 { // all sent together; a delete needs no bytes and could overtake
 			value := fmt.Sprintf("value %d", n)
 			content := blob(value, 100*(10-n))
 			p.story.values.add(value, content)
@@ -232,7 +232,7 @@ func TestStory_PowerLossAtEveryDiskOperation(t *testing.T) {
 		p.host.node.Restart()
 		p.waitReady()
 		got := p.value("/models/a")
-		if got != acknowledged { // the one under way may have got through, whole
+		if got != acknowledged { // the write in flight may have been applied in full
 			next := 0
 			if acknowledged != "" {
 				_, err := fmt.Sscanf(acknowledged, "value %d", &next)

@@ -54,7 +54,7 @@ type story struct {
 	random  *rand.Rand // for the disks' identities
 
 	prefix string                             // of the names of its nodes, if the world has another cluster
-	booted func(*host, runtime.Runtime) error // starts what a node runs beside its actors; may be nil
+	booted func(*host, runtime.Runtime) error // starts a node's non-actor components; may be nil
 
 	values        values
 	history       []operation
@@ -67,7 +67,7 @@ type story struct {
 	powerCut      bool              // unsynced data may be gone: tier 3 may have lost some
 	replaced      bool              // a disk is gone, and with it any single copies
 	limited       bool              // the cluster has a background limit
-	added         int               // machines, beside those that replace others
+	added         int               // machines, not counting replacements
 	places        int               // addresses given to hosts so far
 	drained       []string          // nodes
 	corruptedOn   map[uint64]string // node with the corrupted copy, by volume

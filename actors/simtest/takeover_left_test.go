@@ -64,7 +64,8 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 	assert.Positive(t, plan.Left.Volumes)
 	assert.GreaterOrEqual(t, plan.Left.Bytes, uint64(100*plan.Left.Files))
 
-	// The disk of the standby was put back, and has not caught up: by the catalog it holds the critical files.
+	// The standby's disk was rolled back and has not caught up, but according to the catalog it holds the critical
+	// files.
 	fs := standby.node.FS()
 	copies, err := fs.List("volumes/t1")
 	require.NoError(t, err)

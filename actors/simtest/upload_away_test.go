@@ -12,11 +12,11 @@ import (
 	"tiercel/messages"
 )
 
-// A node that stands still for so long that it is given up has its uploads given up, too:
-// whoever sends one is told to send it again, not that there is no such file.
+// If a node stalls long enough to be decommissioned, its uploads are aborted. The client gets a retryable error instead
+// of "not found".
 func TestStory_AnUploadOfANodeThatWasAwayForLongIsToBeSentAgain(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 530, Nodes: 3, Still: true})
-	p.story.world.Run(time.Minute) // the lead is where it stays: a new master counts from the logged state on
+	p.story.world.Run(time.Minute) // let leadership stabilize: a new master counts from the logged state
 	p.host = p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return h != p.story.master() })]
 	upload := p.openUpload("/models/large", 300_000)
 	require.Nil(t, p.tryPart(upload, 0, 100_000))
@@ -37,7 +37,7 @@ func TestStory_AnUploadOfANodeThatWasAwayForLongIsToBeSentAgain(t *testing.T) {
 // to give it up by, and what was staged and reserved stayed as long as the gateway lived.
 func TestStory_AnUploadThatBeganUnheardIsGivenUp(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 531, Nodes: 3, Still: true})
-	p.story.world.Run(time.Minute) // the lead is where it stays
+	p.story.world.Run(time.Minute) // let leadership stabilize
 	p.limit(300_000)
 	master := p.story.master()
 	p.host = p.story.hosts[slices.IndexFunc(p.story.hosts, func(h *host) bool { return h != master })]

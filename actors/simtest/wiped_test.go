@@ -30,15 +30,15 @@ func (h *host) wipe(t *testing.T, dirs ...string) {
 
 func TestStory_AVoterWhoseLogWasWipedDoesNotVoteUnderItsOldID(t *testing.T) {
 	for _, dirs := range [][]string{{"log"}, {"snapshots"}, {"log", "snapshots"}} {
-		for number := range 3 { // the founder and those that joined
+		for number := range 3 { // the bootstrap node and the nodes that joined
 			p := newClusterProbe(t, 800+uint64(number), 3)
 			p.host = p.story.master()
 			require.Nil(t, p.put("/models/a", "acknowledged", nil).Error)
 			victim := p.story.hosts[number]
 			victim.turnOff(false)
 			victim.wipe(t, dirs...)
-			// The other two were not asked yet: whoever is master then may be the one that
-			// does not have the newest entries.
+			// The other two voters have not been queried yet, so the next master may be the one that lacks the newest
+			// entries.
 			p.story.world.Run(time.Second)
 			left := victim.node.FS().Names()
 			for range 2 { // the first try leaves nothing behind that the second would take for a log
@@ -93,7 +93,7 @@ func TestStory_AVoterThatLostItsLogComesBackWithItsVolumesAndVotesUnderAnotherID
 		p.host = p.story.master()
 		p.wholeAgain("it is back with its volumes")
 		p.readBack()
-		// It counts: with it and without another one the cluster goes on.
+		// The node counts toward the quorum: the cluster survives the loss of another voter.
 		for _, h := range p.story.hosts {
 			if h != victim && h != p.story.master() {
 				h.turnOff(false)

@@ -58,7 +58,7 @@ func (w *Worker) onDropped(ctx *runtime.Context, m *dropped) {
 	if m.err == nil {
 		ctx.Log().Info("a copy was dropped", "volume", m.req.Volume, "replica_gen", m.req.ReplicaGen,
 			"set_aside", m.req.SetAside, "cause", m.req.Cause)
-		w.readCapacity(ctx, true) // report the freed space at once
+		w.readCapacity(ctx, true) // report the freed space immediately
 	}
 	w.noteDisk(ctx, m.req.Volume, m.err)
 	ctx.Send(m.to, &messages.DropCopyReply{

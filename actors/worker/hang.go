@@ -95,7 +95,7 @@ func (w *Worker) onDiskDue(ctx *runtime.Context) {
 	}
 }
 
-// diskHangs marks the disk as failing until a probe succeeds, and reports that to the master at once.
+// diskHangs marks the disk as failing until a probe succeeds, and reports that to the master immediately.
 func (w *Worker) diskHangs(ctx *runtime.Context) {
 	d := &w.disk
 	if d.probing {

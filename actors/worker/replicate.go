@@ -37,7 +37,7 @@ type follower struct {
 
 type checkDue struct{}
 
-// onStarted watches the followers, to notice a killed process at once.
+// onStarted watches the followers, to detect a killed process immediately.
 func (v *Volume) onStarted(ctx *runtime.Context) {
 	for _, f := range v.followers {
 		ctx.Watch(f.pid)

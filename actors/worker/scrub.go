@@ -42,7 +42,7 @@ type check struct {
 	job    *scrubJob      // byJob
 	req    *verifyRequest // byOrder
 	copy   *volume.Check
-	paid   uint64 // bytes of the step under way
+	paid   uint64 // bytes of the step in progress
 
 	abandoned bool // its job was paused
 }
@@ -141,7 +141,7 @@ func (w *Worker) scrubCopies(ctx *runtime.Context, to *actor.PID, m *messages.Sc
 	})
 }
 
-// continueScrub begins the next check, if there is one and none is under way.
+// continueScrub begins the next check, if there is one and none is in progress.
 func (w *Worker) continueScrub(ctx *runtime.Context) {
 	s := &w.scrub
 	if s.now != nil {

@@ -14,7 +14,7 @@ import (
 	"tiercel/store/volume"
 )
 
-// maxSettling limits how many copies are settled at once. Further orders are refused as overloaded.
+// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
 const maxSettling = 8
 
 // settling is the progress of settling one copy of a sealed volume. It waits for one event at a time: awaits is the
@@ -28,7 +28,7 @@ type settling struct {
 	round     int    // complete fetches that failed verification
 	awaits    await
 	requestID uint64 // number of the pending request
-	bytes     uint64 // of the piece under way
+	bytes     uint64 // of the piece in flight
 	silent    int    // times the master did not answer
 
 	startsCopy  bool   // the next piece starts a new copy
@@ -250,7 +250,7 @@ func (w *Worker) onPiece(ctx *runtime.Context, m *messages.ReadVolumeReply) {
 func (w *Worker) fill(ctx *runtime.Context, s *settling, data []byte) {
 	f := filling{volumes: w.cfg.Volumes, req: s.req, at: s.at(), data: data, why: s.why, replacement: s.replacement}
 	making := s.startsCopy
-	// the offloaded work owns beside
+	// the offloaded work takes ownership of the replacement
 	s.awaits, s.made, s.startsCopy, s.replacement = awaitDisk, s.made || making, false, nil
 	ctx.Offload(func() any {
 		if making {

@@ -100,7 +100,7 @@ type filling struct {
 	replacement *volume.Replacement
 }
 
-// begin creates a new copy. If one exists already, the new copy is written beside it and replaces it only when
+// begin creates a new copy. If one exists already, the new copy is written next to it and replaces it only when
 // complete.
 func (f *filling) begin() error {
 	id, tier := model.VolumeID(f.req.Volume), model.Tier(f.req.Tier)

@@ -8,7 +8,8 @@ import (
 	"tiercel/messages"
 )
 
-// maxVerifying limits how many copies are verified for the master at once. Further orders are refused as overloaded.
+// maxVerifying limits how many copies are verified for the master concurrently. Further orders are rejected as
+// overloaded.
 const maxVerifying = 8
 
 // verifyRequest is a VerifyCopy order and its sender.

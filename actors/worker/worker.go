@@ -21,8 +21,8 @@ type Config struct {
 	MemberPath      string // receives every capacity report
 	DiskType        string
 	MaxVolumeBytes  uint64
-	// ReserveBytes of the disk are kept free of new content, so that the log,
-	// snapshots, seals and deletes go on when users have filled it.
+	// ReserveBytes of the disk are kept free of new content, so that the log, snapshots, seals and deletes still
+	// succeed when users have filled the disk.
 	ReserveBytes uint64
 	// CapacityBytes caps what is reported as total; 0: the file system's size.
 	CapacityBytes uint64

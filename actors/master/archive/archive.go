@@ -39,8 +39,8 @@ type Archive struct {
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
 
-	task    *task          // lists the archive or extends the journal; nil: neither is under way
-	check   *checkpointing // runs beside task; nil: none
+	task    *task          // lists the archive or extends the journal; nil: neither is running
+	check   *checkpointing // runs concurrently with task; nil: none
 	applied uint64         // index of the log at the newest read
 	gone    uint64         // the log is known to have been truncated up to here
 	covers  uint64         // the archive is complete up to this log index
@@ -121,7 +121,7 @@ func (a *Archive) every() time.Duration {
 	return a.cfg.Every
 }
 
-// onDue starts the next task, unless one is under way.
+// onDue starts the next task, unless one is already running.
 func (a *Archive) onDue(ctx *runtime.Context) {
 	pause := a.every()
 	if !a.listed && a.failure == "" && a.checkFailure == "" {
@@ -147,7 +147,7 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 // wantedTimeout is the timeout of a step of the journal while a volume waits for it to be dropped.
 const wantedTimeout = 3 * time.Second
 
-// onWanted starts the next task at once, because the coordinator waits until the journal covers an index.
+// onWanted starts the next task immediately, because the coordinator waits until the journal covers an index.
 func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
 	switch t := a.task; {
 	case a.cfg.Every <= 0 || a.covers >= m.Index:
@@ -161,7 +161,7 @@ func (a *Archive) onWanted(ctx *runtime.Context, m *messages.JournalCovers) {
 	}
 }
 
-// tasks returns the tasks under way.
+// tasks returns the running tasks.
 func (a *Archive) tasks() (out []*task) {
 	if a.task != nil {
 		out = append(out, a.task)

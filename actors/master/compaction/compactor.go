@@ -41,7 +41,7 @@ type Compactor struct {
 	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
 	rows       map[uint64]*messages.VolumeRow
 	ids        []uint64             // of retiring volumes that no pin holds, in order
-	proposedAt map[uint64]time.Time // RetireVolume and DropVolume under way, by volume
+	proposedAt map[uint64]time.Time // RetireVolume and DropVolume in flight, by volume
 
 	pass             *pass
 	window           uint64          // windowBytes, as of the newest rows
@@ -230,7 +230,7 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 		})
 }
 
-// deleteCopies frees the space of a dropped volume at once. The sweep of actors/master/repair finds the copies of
+// deleteCopies frees the space of a dropped volume immediately. The sweep of actors/master/repair finds the copies of
 // workers that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
@@ -241,7 +241,8 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 	}
 }
 
-// once proposes a command for a volume unless one is under way. then is called when it has taken effect; it may be nil.
+// once proposes a command for a volume unless one is already pending. then is called when it has taken effect; it may
+// be nil.
 func (c *Compactor) once(
 	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
 ) {

@@ -24,7 +24,7 @@ type dump struct {
 	cfg       Config
 	left      []*messages.NamedExtent
 	asked     []*messages.AskBandwidth
-	grant     bool     // bandwidth at once
+	grant     bool     // grant bandwidth immediately
 	reads     []uint64 // positions, in order
 	under     int      // reads and appends that were begun and not committed
 	most      int

@@ -39,11 +39,11 @@ const (
 type pass struct {
 	volumes   []uint64 // that are being emptied
 	after     string   // where the next page begins
-	page      uint64   // request of the page under way, 0: none
+	page      uint64   // request of the page in flight, 0: none
 	pageAt    time.Time
 	ended     bool // the last page has come
 	found     []*messages.NamedExtent
-	moves     []*move        // under way, oldest first
+	moves     []*move        // in progress, oldest first
 	bytes     uint64         // of their content
 	any       bool           // something was found
 	moved     int            // extents whose new place is in the log
@@ -113,7 +113,7 @@ func (p *pass) room(window uint64) bool {
 	return waiting < passWaiting
 }
 
-// writesTo reports whether a move is under way to a volume. Its record looks dead until the move is committed, and
+// writesTo reports whether a move to a volume is in progress. Its record looks dead until the move is committed, and
 // could not be committed once the volume retires. It is false for a nil pass.
 func (p *pass) writesTo(volume uint64) bool {
 	return p != nil && slices.ContainsFunc(p.moves, func(m *move) bool { return m.target == volume })

@@ -51,7 +51,7 @@ type Coordinator struct {
 	volumes       *volumes.Keeper
 	roster        roster.Roster              // nodes that have not left
 	announced     [announcedTimes + 1]uint64 // newest change of the roster at each of the last announcements
-	// startProposed is when the start of this master was proposed; zero: no proposal is under way.
+	// startProposed is when the start of this master was proposed; zero: no proposal is pending.
 	startProposed time.Time
 	hashedAt      uint64 // index of the newest state hash that was logged
 	usable        map[model.Tier][]placement.Open

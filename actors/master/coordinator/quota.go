@@ -23,7 +23,7 @@ type quotas struct {
 	limited  map[string]bool // tenants with a limit; nil: the catalog has not answered yet
 	ledger   *quota.Ledger
 	waiting  []waitingWrite
-	lookup   uint64         // number of the lookup in the catalog; 0: none is under way
+	lookup   uint64         // number of the lookup in the catalog; 0: none is pending
 	checking []waitingWrite // the writes that it is about
 	since    time.Time      // when it was sent
 }
@@ -133,8 +133,8 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 	c.lookupQuotas(ctx)
 }
 
-// lookupQuotas asks the catalog about the waiting writes. One lookup is under way at a time; writes that arrive
-// meanwhile are in the next one.
+// lookupQuotas asks the catalog about the waiting writes. Only one lookup runs at a time; writes that arrive meanwhile
+// wait for the next one.
 func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	q := &c.quotas
 	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout {

@@ -16,8 +16,8 @@ const (
 )
 
 // waitsFor returns how a command of a gateway waits. An acknowledged write of tier 1 must survive a take-over by the
-// standby, so it always waits. Deletes, moves and changes of versions go on without a standby that is away. Writes of
-// tier 2 and 3 do not wait.
+// standby, so it always waits. Deletes, moves and version changes proceed without the standby if it is offline. Writes
+// of tier 2 and 3 do not wait.
 func waitsFor(cmd *messages.Command) waits {
 	var file *messages.FileAttributes
 	switch k := cmd.GetKind().(type) {

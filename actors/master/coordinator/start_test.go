@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// A gateway knows the node as master from an earlier term, and goes on sending.
+// A gateway knows the node as master from an earlier term, and keeps sending to it.
 func TestCoordinator_ChangesFilesOnlyOnceItsStartIsInTheLog(t *testing.T) {
 	r := newRig(t, 1)
 	r.Status.Cluster.Term = 6

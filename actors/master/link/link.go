@@ -11,7 +11,8 @@ import (
 	"tiercel/messages"
 )
 
-// Driver starts one session of a link and returns at once. It calls ended on any goroutine when the session has ended.
+// Driver starts one session of a link and returns immediately. It calls ended on any goroutine when the session has
+// ended.
 type Driver func(name string, ended func(panicked bool)) (cancel func())
 
 // retryEvery is the interval at which the links are listed, and the pause before each session.

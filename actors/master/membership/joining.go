@@ -106,13 +106,13 @@ func (ms *Membership) onGreet(ctx *runtime.Context, m *messages.Greet) {
 }
 
 // foreign returns the error for a node of another cluster. A node that lost its directory and was started without
-// --join founds a cluster of its own, at an address that is known here.
+// --join bootstraps a separate cluster, at an address that is known here.
 func foreign(node, theirs, ours string) error {
 	return model.Errorf(model.CodeConflict, "join",
 		"%s belongs to cluster %s and this is cluster %s; start it with an empty data directory", node, theirs, ours)
 }
 
-// registerOrReply registers a node, or answers at once if its row is up to date.
+// registerOrReply registers a node, or replies immediately if its row is up to date.
 func (ms *Membership) registerOrReply(ctx *runtime.Context, to *actor.PID, m *messages.Greet) {
 	row := ms.row(m.Node)
 	if row != nil && row.State != messages.WorkerState_LEFT && row.Incarnation == m.Incarnation &&

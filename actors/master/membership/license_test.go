@@ -93,7 +93,7 @@ func TestLicense_TheMasterVerifiesBeforeItLogs(t *testing.T) {
 	assert.InDelta(t, r.World.Now().UnixMilli(), set.AtUnixMs, 2000)
 }
 
-// newLike is a world of its own with the same cluster, for one question.
+// newLike returns a separate rig with the same cluster, for a single request.
 func newLike(old *rig) *rig {
 	r := newRig(old.T, 1)
 	r.Status.Cluster = old.Status.Cluster

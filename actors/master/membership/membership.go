@@ -29,7 +29,7 @@ type Config struct {
 	CoordinatorPath   string
 	PlacementPath     string
 	HeartbeatInterval time.Duration // of workers
-	BrakeShare        float64       // the storm brake engages if this share of the workers is missing at once
+	BrakeShare        float64       // the storm brake engages if this share of the workers is missing together
 	LicenseKeys       signed.Keys   // public keys that verify licences
 	// HandOverAfter is the number of intervals for which another candidate must be of a better class before it gets the
 	// lead.
@@ -80,7 +80,7 @@ type request[M any] struct {
 	m  M
 }
 
-// handOver is a transfer of the lead to another node.
+// handOver is a leadership transfer to another node.
 type handOver struct {
 	to    *actor.PID // the operator who gets the answer; nil: this master decided it
 	m     *messages.PromoteWorker
@@ -95,7 +95,7 @@ const (
 	decisionTimeout    = 5 * time.Second
 	maxGreets          = 1 << 14 // further nodes must greet again
 	maxWaitingRequests = 1000
-	// maxHints bounds the peers in the answer to a greeting, beside voters and learners.
+	// maxHints bounds the peers in the reply to a greeting, not counting voters and learners.
 	maxHints = 32
 )
 
@@ -246,7 +246,8 @@ func (ms *Membership) underDecision(node string, now time.Time) bool {
 	return ok && now.Sub(since) < decisionTimeout
 }
 
-// updateBrake engages the storm brake when many workers go missing at once, and releases it when they are back.
+// updateBrake engages the storm brake when many workers go missing at the same time, and releases it when they are
+// back.
 func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 	var missing []string
 	n, bytes := 0, uint64(0)

@@ -70,8 +70,8 @@ func TestMembership_ALaterStartMayComeWithAnotherRaftID(t *testing.T) {
 	assert.Equal(t, row.RaftId, r.registrations()[0].Worker.RaftId)
 }
 
-// Found by starting a node that had lost its directory without --join: it founded a cluster
-// of its own, and counted here as a worker, under the licence and for the storm brake.
+// A node that lost its directory and starts without --join bootstraps a separate cluster. It must not count as a worker
+// here, either for the licence or for the storm brake.
 func TestMembership_RefusesAHeartbeatOfAnotherCluster(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.process("stranger", "n-9", 1, 9)

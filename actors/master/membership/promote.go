@@ -54,8 +54,8 @@ func (ms *Membership) started() bool {
 	return ms.cluster.GetTerm() == ms.cfg.Term && ms.cluster.GetGeneration() == ms.cfg.Generation
 }
 
-// onPromote transfers the lead to a node, or answers why not. It first logs that the lead should stay there, so that
-// the next master does not give it back.
+// onPromote transfers leadership to a node, or replies with the reason it cannot. It first logs that leadership should
+// stay there, so that the next master does not transfer it back.
 func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker) {
 	if err := ms.checkPromotion(ctx, m.Node); err != nil {
 		ctx.Reply(&messages.PromoteWorkerReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)})
@@ -77,7 +77,7 @@ func (ms *Membership) onPromote(ctx *runtime.Context, m *messages.PromoteWorker)
 func (ms *Membership) onKept(ctx *runtime.Context, h *handOver, err error) {
 	switch {
 	case ms.handing != h:
-		return // given up since; the request has a time limit of its own
+		return // the transfer was abandoned; the request times out separately
 	case err == nil && h.node != string(ctx.Runtime().Node()):
 		ms.transfer(ctx, h.node)
 		return
@@ -142,8 +142,8 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 	}
 }
 
-// maybeHandOver transfers the lead to a candidate that has been of a better class for HandOverAfter intervals. After an
-// attempt it waits for twice as long.
+// maybeHandOver transfers leadership to a candidate that has been of a better class for HandOverAfter intervals. After
+// an attempt it waits for twice as long.
 func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	if len(ms.candidates) == 0 || ms.cfg.HandOverAfter <= 0 || ms.handing.underWay(now) {
 		return
@@ -163,7 +163,7 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	}
 	ms.better++
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
-	// Every write waits for the master's disk, so hand over at once. A disk is marked slow only after some time.
+	// Every write waits for the master's disk, so hand over immediately. A disk is marked slow only after some time.
 	urgent := self.SlowDisk && !best.SlowDisk
 	if !urgent && (time.Duration(ms.better)*ms.checkInterval() < window || now.Before(ms.restUntil)) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {

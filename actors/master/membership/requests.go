@@ -110,7 +110,7 @@ func (ms *Membership) role(ctx *runtime.Context, node string, row *messages.Work
 	return "none"
 }
 
-// onRemove takes a node out of the cluster for good.
+// onRemove permanently removes a node from the cluster.
 func (ms *Membership) onRemove(ctx *runtime.Context, m *messages.RemoveNode) {
 	to, header := ctx.Sender(), m.Header
 	if m.Node == string(ctx.Runtime().Node()) {

@@ -47,7 +47,7 @@ func (r *rig) registrations() (out []*messages.RegisterWorker) {
 	return out
 }
 
-// process is one that says it is a node, at an address of its own.
+// process is a fake process that claims to be a node. Each has a separate address.
 type process struct {
 	rig      *rig
 	node     string // what it says

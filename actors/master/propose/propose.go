@@ -92,8 +92,8 @@ func TookEffect(ctx *runtime.Context, what string, o *messages.CommitOutcome) bo
 	return !o.Dropped
 }
 
-// Failure returns why a command of an operator did not take effect; nil if it did. The gateway asks again after
-// no_master: the lead may be on its way to another node.
+// Failure returns why a command of an operator did not take effect; nil if it did. The gateway retries after no_master,
+// because leadership may be moving to another node.
 func Failure(op string, o *messages.CommitOutcome) error {
 	if o.Dropped {
 		return model.Errorf(model.CodeNoMaster, op, "the log accepts no commands at the moment; try again")

@@ -38,7 +38,7 @@ func (q *Quotas) onVerify(ctx *runtime.Context, m *messages.VerifyQuotas) {
 	}
 }
 
-// survey goes on with the next rows until there are no more.
+// survey processes the next rows until none are left.
 func (q *Quotas) survey(ctx *runtime.Context, begin bool) {
 	q.surveyed = ctx.Now()
 	q.sendLookup(ctx, &messages.LookupItem{Kind: &messages.LookupItem_SurveyUsage{

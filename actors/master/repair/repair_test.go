@@ -216,8 +216,8 @@ func TestRepair_AMissingFileAndAShortOneAreMarkedDamaged(t *testing.T) {
 	assert.Equal(t, []string{"w-1 its file is gone", "w-2 it has 400 of 1000 bytes"}, slices.Compact(marked))
 }
 
-// Found by a seed: the job was done while a worker was away with a copy for it, which
-// then asked for bandwidth for ever.
+// Found by a seed: the job finished while a worker with one of its copies was offline. The worker then requested
+// bandwidth forever.
 func TestRepair_GrantsBytesOfAJobThatIsDoneButNotOfOneThatWasCancelled(t *testing.T) {
 	y := newRepairRig(t, 3)
 	y.Status.Jobs = []*messages.JobRow{
@@ -235,7 +235,7 @@ func TestRepair_GrantsBytesOfAJobThatIsDoneButNotOfOneThatWasCancelled(t *testin
 	assert.Equal(t, "unavailable", y.grants[1].err)
 }
 
-// Found by seed 60128: a master that had heard of nobody yet ended a scrub at once.
+// Found by seed 60128: a master that had not heard from any worker yet ended a scrub immediately.
 func TestRepair_AScrubWaitsForWorkersThatHaveNotReportedToANewMaster(t *testing.T) {
 	y := newRepairRig(t, 3)
 	y.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_SCRUB, State: messages.JobState_RUNNING}}

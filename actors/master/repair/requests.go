@@ -48,8 +48,8 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 	}
 }
 
-// later keeps a request until the catalog has been read. Above maxWaitingRequests it is dropped; the gateway has a time
-// limit of its own.
+// later keeps a request until the catalog has been read. Above maxWaitingRequests it is dropped; the gateway applies a
+// separate timeout.
 func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Context, *actor.PID, M)) {
 	if len(r.operatorRequests) >= maxWaitingRequests {
 		return

@@ -14,7 +14,7 @@ import (
 // sweep compares all copies on one worker with the catalog.
 type sweep struct {
 	requestedAt time.Time
-	request     uint64                            // of the page under way; 0: none
+	request     uint64                            // of the page in flight; 0: none
 	reports     map[uint64]*messages.VolumeReport // so far
 	before      map[uint64]*messages.VolumeMember // verified members on this worker when it was asked
 	after       uint64                            // compare only with a lookup whose number is higher
@@ -24,7 +24,7 @@ type sweep struct {
 }
 
 // sweepEveryTicks is the pause between two sweeps of a worker. A sweep finds copies that are left over because a
-// message was lost, the master changed, or the disk was away.
+// message was lost, the master changed, or the disk was offline.
 const sweepEveryTicks = 30
 
 // sweepCopies asks one worker after the other for all its copies. It compares them with a read of the catalog that
@@ -97,7 +97,7 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 
 // reconcileSweep acts on the differences between a worker's copies and the catalog. The rows are newer than the
 // reports, so a copy that is no member, or whose volume was dropped, can be deleted. A copy or volume that this log
-// never created may be newer than the rows, so it is adopted or set aside, never deleted.
+// never created may be newer than the rows, so it is adopted or quarantined, never deleted.
 func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 	r.reportAbsent(ctx, node, s)
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {

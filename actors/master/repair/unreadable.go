@@ -27,7 +27,7 @@ const (
 	maxNamedBytes = 700
 )
 
-// onFileUnread stores a file that can be read from no copy, so that the job names it.
+// onFileUnread records a file that is unreadable on every replica, so that the job can report it.
 func (r *Repair) onFileUnread(ctx *runtime.Context, m *messages.FileUnread) {
 	found := unreadFile{
 		m.Version,

@@ -6,8 +6,7 @@ import (
 	"time"
 )
 
-// backoffTransport slows down requests to a service that is down: the providers repeat a
-// failed one at once.
+// backoffTransport slows down requests to a service that is down: the providers retry failed requests without delay.
 type backoffTransport struct {
 	finder *Finder
 	base   http.RoundTripper

@@ -107,7 +107,7 @@ func (c *fakeConsul) update(w http.ResponseWriter, id string) {
 }
 
 func (c *fakeConsul) health(w http.ResponseWriter, r *http.Request, name string) {
-	wait, _ := strconv.Atoi(r.URL.Query().Get("index")) // none: at once
+	wait, _ := strconv.Atoi(r.URL.Query().Get("index")) // no index: reply immediately
 	ends := time.AfterFunc(2*time.Second, func() { c.do(func() {}) })
 	defer ends.Stop()
 	c.mu.Lock()

@@ -77,8 +77,8 @@ func New(cfg Config) (*Finder, error) {
 	return f, err
 }
 
-// Start registers address and calls tell with the addresses of others, on another
-// goroutine: when they change, and again every ten seconds. It returns at once.
+// Start registers address and calls tell with the addresses of others, on another goroutine: when they change, and
+// again every ten seconds. It does not block.
 func (f *Finder) Start(address string, tell func(addresses []string)) {
 	go f.run(address)
 	go f.repeat(tell)

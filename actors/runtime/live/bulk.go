@@ -241,8 +241,7 @@ func (n *Node) stopBulk() {
 	b.wg.Wait()
 }
 
-// carry implements grpc.StreamHandler for the bulk lane, the only service beside
-// protoactor's.
+// carry implements grpc.StreamHandler for the bulk lane, the only service other than protoactor's.
 func (n *Node) carry(_ any, stream grpc.ServerStream) error {
 	if method, _ := grpc.MethodFromServerStream(stream); method != bulkMethod {
 		return status.Error(codes.Unimplemented, "not offered")

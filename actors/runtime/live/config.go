@@ -38,7 +38,7 @@ const (
 	firstRetry           = 100 * time.Millisecond
 	longestRetry         = time.Second
 
-	// maxOffloads limits how many offloaded functions run at once. Further ones wait.
+	// maxOffloads limits how many offloaded functions run concurrently. Further ones wait.
 	maxOffloads = 256
 
 	// DefaultStopTimeout bounds Stop when Config does not.

@@ -9,7 +9,7 @@ const (
 	messagesPerTurn = 300
 )
 
-// dispatcher runs mailboxes and offloaded work, each at once and on a goroutine of its own. Unlike protoactor's it
+// dispatcher runs mailboxes and offloaded work, each immediately and on a separate goroutine. Unlike protoactor's it
 // reuses goroutines: a new one grows its stack several times before it has handled one message.
 type dispatcher struct {
 	mu      sync.Mutex

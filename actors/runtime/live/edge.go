@@ -205,7 +205,7 @@ func (e *Edge) SendSystemMessage(*actor.PID, any) {}
 // Stop implements actor.Process. The edge lives as long as the node.
 func (e *Edge) Stop(*actor.PID) {}
 
-// onDeadLetter fails an Ask at once if the local actor does not exist.
+// onDeadLetter fails an Ask immediately if the local actor does not exist.
 func (e *Edge) onDeadLetter(dead *actor.DeadLetterEvent) {
 	msg, ok := dead.Message.(messages.Headed)
 	if !ok || e.pid == nil || !dead.Sender.Equal(e.pid) {
@@ -215,7 +215,7 @@ func (e *Edge) onDeadLetter(dead *actor.DeadLetterEvent) {
 		"there is no actor %s on %s now; try again", dead.PID.GetId(), e.node.config.Node).With("reason", NoActor)})
 }
 
-// pending counts the questions under way.
+// pending counts the requests in flight.
 func (e *Edge) pending() (n int) {
 	for i := range e.shards {
 		e.shards[i].mu.Lock()

@@ -2,7 +2,7 @@ package live
 
 import "time"
 
-// Kill takes the node off the network at once, as the end of its process would.
+// Kill takes the node off the network immediately, as if its process had exited.
 func (n *Node) Kill() { n.stopRemote() }
 
 // LimitQueue sets how many bytes may wait for one peer, before anything is sent.

@@ -10,7 +10,7 @@ import (
 // tlsMismatch returns advice for the operator if a connection failed because of mismatched TLS settings, and nil
 // otherwise. It matches on the error's text, which is all that gRPC passes on.
 //
-// A node without TLS only sees a TLS peer close the connection at once. An exiting process may do the same, so that
+// A node without TLS only sees a TLS peer close the connection immediately. An exiting process may do the same, so that
 // advice is worded as a guess.
 func (n *Node) tlsMismatch(address string, cause error) error {
 	const op = "connect to a peer"

@@ -121,7 +121,7 @@ func (n *Node) Local(path string) *actor.PID { return n.system.NewLocalPID(path)
 // has no network.
 func (n *Node) Address() string { return n.system.Address() }
 
-// Halt implements runtime.Runtime: nothing more is sent, the reason is logged, and the process ends. It never returns:
+// Halt implements runtime.Runtime: nothing more is sent, the reason is logged, and the process exits. It never returns:
 // if OnHalt returns, the calling goroutine exits.
 func (n *Node) Halt(reason error) {
 	n.haltOnce.Do(func() {

@@ -7,7 +7,7 @@ import (
 	"tiercel/actors/runtime"
 )
 
-// offloads limits blocking work to maxOffloads functions at once, and tracks when all have finished.
+// offloads limits blocking work to maxOffloads concurrent functions, and tracks when all have finished.
 type offloads struct {
 	slots chan struct{} // one per running function
 
@@ -45,7 +45,7 @@ func (o *offloads) end() {
 	}
 }
 
-// wait returns when no work is under way, or with ctx's error.
+// wait returns when no work is running, or with ctx's error.
 func (o *offloads) wait(ctx context.Context) error {
 	o.mu.Lock()
 	if o.count == 0 {

@@ -122,7 +122,7 @@ func TestTLS_APeerThatTheSettingsRefuseIsRefusedEitherWay(t *testing.T) {
 	assert.Zero(t, received.words.Load())
 }
 
-// Whoever starts a node with other settings than the cluster's learns it from its log.
+// A node whose settings differ from the cluster's reports the mismatch in its log.
 func TestTLS_ANodeThatDoesNotFitSaysOnceWhatToSet(t *testing.T) {
 	ours := authority(t)
 	for _, c := range []struct {

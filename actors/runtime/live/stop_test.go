@@ -96,7 +96,7 @@ func TestStop_LeavesNoGoroutines(t *testing.T) {
 		require.NoError(t, p.a.Stop())
 		require.NoError(t, p.b.Stop())
 	}
-	const condition = 1 // is called on a goroutine of its own
+	const condition = 1 // called on a separate goroutine
 	eventually(t, func() bool { return goruntime.NumGoroutine() <= before+condition })
 }
 

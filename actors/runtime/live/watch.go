@@ -17,7 +17,7 @@ type watches struct {
 type watchKey struct{ watcher, watchee string }
 
 // watch registers a watch and sends it to the other node. If the connection is down or breaks meanwhile, the watcher
-// gets Terminated at once.
+// gets Terminated immediately.
 func (n *Node) watch(watchee, watcher *actor.PID) {
 	address, key := watchee.Address, watchKey{watcher.Id, watchee.Id}
 	l := n.link(address)

@@ -12,6 +12,6 @@
 // from crypto/rand (etcd raft's election jitter) needs DeterministicRand.
 //
 // The simulation is harsher than reality: scheduling between actors is random; every message is encoded and decoded, on
-// one node too, so that no two actors share memory; a one-way cut loses one direction for good while the other goes on;
-// chaos duplicates and reorders. It does not simulate slow CPUs, memory pressure, and the limits of sockets.
+// one node too, so that no two actors share memory; a one-way cut permanently drops one direction while the other keeps
+// working; chaos duplicates and reorders. It does not simulate slow CPUs, memory pressure, and the limits of sockets.
 package sim

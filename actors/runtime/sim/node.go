@@ -110,8 +110,8 @@ func (n *Node) Restart() {
 	n.start()
 }
 
-// ReplaceDisk gives a node that is down another disk, such as an earlier copy of its own, on which
-// it had been started incarnation times.
+// ReplaceDisk replaces the disk of a stopped node, for example with an earlier copy. incarnation is the number of times
+// the node had been started on that disk.
 func (n *Node) ReplaceDisk(fs *vfs.MemFS, incarnation uint64) {
 	if n.proc != nil {
 		panic("the disk of a running node cannot be replaced")

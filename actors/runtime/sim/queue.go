@@ -28,8 +28,8 @@ func (e *event) before(o *event) bool {
 	return e.seq < o.seq
 }
 
-// queue is the heap of events, the earliest first. It implements heap.Interface. Each event knows its index, so
-// that a stopped timer can be removed at once.
+// queue is the heap of events, the earliest first. It implements heap.Interface. Each event knows its index, so that a
+// stopped timer can be removed immediately.
 type queue []*event
 
 func (q queue) Len() int           { return len(q) }

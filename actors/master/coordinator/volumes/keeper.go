@@ -32,7 +32,7 @@ type Host interface {
 	Propose(ctx *runtime.Context, cmd *messages.Command, then func(*runtime.Context, *messages.CommitOutcome))
 	// SetUsable replaces the list of volumes that take writes; short says why a tier has too few.
 	SetUsable(usable []rules.Usable, short map[model.Tier]string)
-	// Withdraw takes one volume off that list at once.
+	// Withdraw takes one volume off that list immediately.
 	Withdraw(volume uint64)
 	// RoundEnded is called at the end of each round.
 	RoundEnded(ctx *runtime.Context)
@@ -48,7 +48,7 @@ type Keeper struct {
 	cfg  Config
 	host Host
 
-	round  *round          // under way; nil: none
+	round  *round          // in progress; nil: none
 	number uint64          // of the newest round
 	again  bool            // another round is wanted after this one
 	fresh  map[uint64]bool // volumes that may have no file yet on their members

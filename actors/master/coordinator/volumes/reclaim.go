@@ -54,7 +54,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 	k.dueSince = dueSince
 }
 
-// sealOpen seals an open volume, unless a step for it is under way or no member has reported.
+// sealOpen seals an open volume, unless a step for it is in progress or no member has reported.
 func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRow, cause string) {
 	if k.steps[row.Id] != nil {
 		return

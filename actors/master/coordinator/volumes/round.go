@@ -57,7 +57,7 @@ func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 	}
 }
 
-// Reconcile starts a round. If one is under way, another follows it.
+// Reconcile starts a round. If one is in progress, another follows it.
 func (k *Keeper) Reconcile(ctx *runtime.Context) {
 	if k.round != nil && k.underWay(ctx, k.round.since) {
 		k.again = true
@@ -221,7 +221,7 @@ func (k *Keeper) opening(ctx *runtime.Context, r *round) map[uint64]bool {
 	return out
 }
 
-// creation is a volume that is being created, or was created after the round under way had read the catalog.
+// creation is a volume that is being created, or was created after the current round had read the catalog.
 type creation struct {
 	since    time.Time
 	replicas []string

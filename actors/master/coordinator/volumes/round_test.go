@@ -17,7 +17,7 @@ import (
 // A round reads the catalog first and plans later. A volume that was created in between must not be created again, and
 // must not count as coming if it is sealed already.
 func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T) {
-	const number = 5 // of the round under way
+	const number = 5 // of the round in progress
 	for _, c := range []struct {
 		name string
 		v    creation

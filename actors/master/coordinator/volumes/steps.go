@@ -22,8 +22,8 @@ type step struct {
 	logging bool // sealing: the command was proposed
 }
 
-// Opening a volume is given up after openTimeout. Sealing goes on after fenceTimeout if at least one member has
-// answered, and is given up after fenceGiveUp.
+// Opening a volume is aborted after openTimeout. Sealing proceeds after fenceTimeout if at least one member has
+// answered, and is aborted after fenceGiveUp.
 const (
 	openTimeout  = 2 * time.Second
 	fenceTimeout = 500 * time.Millisecond
@@ -32,7 +32,7 @@ const (
 
 type stepDue struct{ volume uint64 }
 
-// act starts an action, unless a step for the same volume is under way.
+// act starts an action, unless a step for the same volume is in progress.
 func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 	if a.Kind == rules.Create {
 		k.create(ctx, a)
@@ -147,7 +147,7 @@ func (k *Keeper) opened(ctx *runtime.Context, volume uint64) {
 	k.Reconcile(ctx)
 }
 
-// seal fences the members that can be reached. If there are none it logs the seal at once.
+// seal fences the reachable members. If there are none, it logs the seal immediately.
 func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 	a := &s.action
 	ctx.Log().Info("a volume is being sealed", "volume", a.Volume, "cause", a.Cause)
@@ -255,8 +255,8 @@ func (k *Keeper) end(volume uint64) {
 	}
 }
 
-// finishLoggedStep ends a step that was logged. If the command took effect, another round follows at once. If it was
-// refused, repeating it at once would change nothing.
+// finishLoggedStep ends a step that was logged. If the command took effect, another round starts immediately. If it was
+// rejected, an immediate retry would change nothing.
 func (k *Keeper) finishLoggedStep(ctx *runtime.Context, volume uint64, o *messages.CommitOutcome) {
 	k.end(volume)
 	if propose.TookEffect(ctx, "change volume", o) {
