@@ -14,7 +14,7 @@
 // All packages that write files guarantee:
 //   - Data acknowledged by a call with sync survives a power loss. An unacknowledged record or entry is either complete
 //     or absent afterwards.
-//   - A failed Sync poisons its writer for good. Bytes that can be read but may never have reached
+//   - A failed Sync permanently poisons its writer. Bytes that can be read but may never have reached
 //     the disk are written again before they count as durable.
 //   - A new name is durable only after its directory was synced; a replaced file is complete and
 //     synced before the rename.

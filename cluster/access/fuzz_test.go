@@ -12,7 +12,7 @@ import (
 	"tiercel/cluster/model"
 )
 
-// FuzzSecret identifies whoever sends any bytes for a token: nobody but the one who has it.
+// FuzzSecret presents arbitrary bytes as a token and checks that only the real secret is accepted.
 func FuzzSecret(f *testing.F) {
 	good, err := access.NewSecret(strings.NewReader(strings.Repeat("s", 32)))
 	require.NoError(f, err)

@@ -33,8 +33,8 @@ type Input struct {
 type Output struct {
 	// Newest is the log index of the newest complete checkpoint of this generation, or 0. Bytes is its size.
 	Newest, Bytes uint64
-	// Journaled is the log index after which the next segment starts. It may lie below Newest: the checkpoint before
-	// that one needs the journal without a gap, too.
+	// Journaled is the log index after which the next segment starts. It may be lower than Newest, because the previous
+	// checkpoint also needs a journal without gaps.
 	Journaled uint64
 	// Checkpoint says that another one is due.
 	Checkpoint bool
@@ -133,8 +133,8 @@ func retire(in Input, points []Item) (out []Item) {
 		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):
 		case i.Kind == Checkpoint && i.Generation == in.Generation && i.Index == in.Under && in.Under != 0:
 		case i.Kind == Checkpoint && compareCheckpoints(i, kept[0]) > 0 && in.Under != 0:
-			// Newer than the newest complete one, and not being written by us: left for the
-			// next pass, when nothing is under way.
+			// Newer than the newest complete one, and not being written by this node. It is left for the next pass,
+			// when no write is in progress.
 		case i.Kind == Journal && neededBy(kept, i):
 		default:
 			out = append(out, i)

@@ -11,18 +11,18 @@ import (
 
 const op = "init"
 
-// Addresses returns a list of --join in an order that is the same on every node. The first is the founder's.
+// Addresses returns the --join addresses in the same order on every node. The first one is the bootstrap node.
 func Addresses(join []string) []string { return slices.Compact(slices.Sorted(slices.Values(join))) }
 
 // Decision is the outcome of Decide. Exactly one field is set.
 type Decision struct {
 	Cluster string // id of the cluster that exists already
-	Founder string // id of the node that shall found it
+	Founder string // id of the node that will bootstrap the cluster
 }
 
 // Decide judges the replies of the nodes at addresses, which come from Addresses. A nil reply is a node that has not
-// answered. The founder must have answered before the others were asked; otherwise it could have founded a cluster
-// with them and lost its disk in between.
+// answered. The bootstrap node must have replied before the others were queried; otherwise it could have created a
+// cluster with them and lost its disk in between.
 //
 // own is the cluster of the node that asks, if it has one; that node need not be among the addresses.
 //
@@ -74,7 +74,7 @@ func existing(own string, replies []*messages.AskFoundingReply) (string, error) 
 	return cluster, nil
 }
 
-// checkSettings returns an error unless an init at this node would choose the same founder.
+// checkSettings returns an error unless an init at this node would choose the same bootstrap node.
 func checkSettings(addresses []string, askedAt string, r *messages.AskFoundingReply) error {
 	if r.Address != askedAt { // a name may stand for several nodes
 		return model.Errorf(model.CodeConflict, op,
@@ -89,7 +89,7 @@ func checkSettings(addresses []string, askedAt string, r *messages.AskFoundingRe
 	return nil
 }
 
-// checkLicense returns an error unless the founder's licence admits all nodes.
+// checkLicense returns an error unless the bootstrap node's licence admits all nodes.
 func checkLicense(replies []*messages.AskFoundingReply) error {
 	grant := license.Of(replies[0].GetLicense())
 	refuse := func(denial *license.Denial, what string) error {

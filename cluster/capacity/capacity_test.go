@@ -12,7 +12,7 @@ import (
 
 const gib = 1 << 30
 
-// on is a worker on a file system of 100 GiB with 60 GiB free; limit 0: no limit of its own.
+// on returns a worker on a file system of 100 GiB with 60 GiB free. A limit of 0 means that none is configured.
 func on(fileSystem string, limit, used uint64) capacity.Worker {
 	w := capacity.Worker{
 		FileSystem: fileSystem, Total: 100 * gib, Free: 60 * gib, FileSystemTotal: 100 * gib, FileSystemFree: 60 * gib,

@@ -138,7 +138,7 @@ func (c *Catalog) passed(index uint64) error {
 }
 
 // Begin starts a batch of Apply calls, which share one transaction of the index and one write of each cached row. An
-// Apply outside of a batch is a batch of its own.
+// Apply outside of a batch runs as a single-entry batch.
 func (c *Catalog) Begin() {
 	c.batch = true
 	c.ix.Begin()
@@ -178,7 +178,7 @@ func (c *Catalog) Recompute() []byte {
 	return m.bytes()
 }
 
-// halt stops the catalog for good. Only the first reason is kept.
+// halt stops the catalog permanently. Only the first reason is kept.
 func (c *Catalog) halt(code model.Code, format string, args ...any) {
 	if c.halted == nil {
 		c.halted = model.Errorf(code, "catalog", format, args...)

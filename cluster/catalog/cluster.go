@@ -164,7 +164,7 @@ func (c *Catalog) keepMaster(e entry, keep *messages.KeepMaster) *messages.Comma
 	return &messages.CommandResult{Version: e.index}
 }
 
-// raiseVersion raises the version of the cluster, which changes rules for all nodes at once.
+// raiseVersion raises the cluster version. All nodes switch to the new rules at the same log entry.
 func (c *Catalog) raiseVersion(e entry, raise *messages.RaiseVersion) *messages.CommandResult {
 	version := raise.GetVersion()
 	if c.since(version) {

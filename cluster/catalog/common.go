@@ -2,8 +2,8 @@ package catalog
 
 import "tiercel/messages"
 
-// beforeStart is more than the number of entries between the first entry of a term and its MasterStarted, which are
-// those of masters that were elected and failed at once.
+// beforeStart exceeds the number of entries between the first entry of a term and its MasterStarted. Those entries come
+// from masters that failed immediately after their election.
 const beforeStart = 32
 
 // CommonBelow compares the cluster's log with one that it has replaced, in which the entry committed was the last

@@ -131,7 +131,7 @@ func (c *Catalog) lostSince(index uint64, extents []*messages.Extent, manifest u
 }
 
 // Manifest returns up to most extents of a manifest from position first on, and none at its end. It decodes whole rows
-// of ManifestChunkExtents, so read many at once.
+// of ManifestChunkExtents, so callers should read in large batches.
 func (c *Catalog) Manifest(id, first uint64, most int) []*messages.Extent {
 	if first/ManifestChunkExtents > MaxUploadExtents/ManifestChunkExtents {
 		return nil

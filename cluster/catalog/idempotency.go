@@ -29,7 +29,7 @@ func (c *Catalog) repeated(e entry, file *messages.FileAttributes) *messages.Com
 }
 
 // remember stores the result of a write under its idempotency key, and removes the tenant's oldest keys if there are
-// too many. Keys of batch items have a limit of their own, so that a few batches cannot evict the keys of all PUTs.
+// too many. Keys of batch items have a separate limit, so that a few batches cannot evict the keys of all PUTs.
 func (c *Catalog) remember(e entry, file *messages.FileAttributes, res *messages.CommandResult) {
 	key, most := e.cmd.IdempotencyKey, uint64(c.cluster.IdempotencyKeysPerTenant)
 	if key == "" || most == 0 {

@@ -64,7 +64,7 @@ func (r *rig) asked(path string, tier, asked uint32) *messages.Command {
 // everyLevel are the levels, and a cluster without a licence, which is as free.
 var everyLevel = []license.Level{"", license.Free, license.Standard, license.Professional, license.Enterprise}
 
-// tries runs a command at each level on a cluster of its own.
+// tries runs a command at each level, using a separate cluster for each.
 func tries(
 	t *testing.T, feature license.Feature, has map[license.Level]bool, lowest license.Level,
 	try func(r *rig) *messages.Command,

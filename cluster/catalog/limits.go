@@ -12,7 +12,7 @@ const (
 	// MaxSessionsPerIncarnation bounds the sessions of one node's incarnation;
 	// a gateway opens one each time it starts. The oldest ends first.
 	MaxSessionsPerIncarnation = 16
-	// MaxUploadsPerSession bounds the uploads a gateway has under way.
+	// MaxUploadsPerSession limits the number of in-progress uploads per gateway.
 	MaxUploadsPerSession = 4_096
 	// MaxUploadExtents bounds one upload: enough for MaxContentBytes in pieces of 2 MiB.
 	MaxUploadExtents = 5 << 19

@@ -76,7 +76,7 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 		row := c.Version(tenant, path, k.ChangeVersion.GetVersionId())
 		if k.ChangeVersion.GetAction() != messages.ChangeVersion_RESTORE &&
 			row.VersionID() != c.Newest(tenant, path).VersionID() {
-			return "", nil // each cluster has a history of its own
+			return "", nil // each cluster keeps a separate history
 		}
 		return tenant, []string{path}
 	}
@@ -225,7 +225,7 @@ func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
 // which it was modified, in an epoch before the first, so every change since then wins against it.
 //
 // A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
-// a new change number: an ack that is under way may be about a change that the other cluster has forgotten.
+// a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
 func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
 	if refused := c.checkEntries(l, found); refused != nil {
 		return refused

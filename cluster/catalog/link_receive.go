@@ -167,8 +167,8 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 // maxWholeBytes is the size above which content always arrives in parts.
 const maxWholeBytes = 4 << 20
 
-// awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts need that room beside
-// the file that they will replace. The parts of a file that cannot fit are dropped, or they would hold up all others.
+// awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts count in addition to
+// the file they replace. The parts of a file that cannot fit are dropped, so they do not block other files.
 func (c *Catalog) awaitContent(
 	l *linkEnd, in, local *messages.LinkEntry, charge quota.Usage, verdict messages.LinkVerdict,
 ) messages.LinkVerdict {

@@ -136,7 +136,7 @@ func noteReport(kept, report *messages.LinkReport, now int64) {
 	}
 }
 
-// createLink adds this cluster's end of a link. A link that exists goes on when the licence ends.
+// createLink adds this cluster's end of a link. An existing link keeps running after the licence expires.
 func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.CommandResult {
 	scope, own := asked.Scope, c.cluster.ClusterId
 	if link.CheckScope(scope) != nil || scope.Id == 0 || !validName(asked.Peer) || asked.Peer == own ||
@@ -158,7 +158,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 		return badField("id")
 	case old != nil && (asked.Dial != nil || old.row.Dial != nil || old.row.Peer != asked.Peer ||
 		old.row.Scope.Tenant != scope.Tenant ||
-		old.row.Terms.Role.Source == own): // a source is never made a target without an operator of its own
+		old.row.Terms.Role.Source == own): // only a local operator can turn a source into a target
 		return refuse("link_exists", "link", scope.Name)
 	case other != nil:
 		return refuse("link_overlaps", "link", other.row.Scope.Name)

@@ -58,7 +58,7 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 		next.MaxClusterVersion = uint64(c.knows) // so that the recovery can raise the cluster version
 		c.setWorker(node, next)
 	}
-	// The founder replaces an earlier worker, so the licence is not checked.
+	// The bootstrap node replaces an earlier worker, so the licence is not checked.
 	if rec.Founder != "" && c.workers[rec.Founder] == nil {
 		c.setWorker(rec.Founder, &messages.WorkerRow{
 			State: messages.WorkerState_HEALTHY, RegisteredAt: e.index, ChangedAt: e.index,

@@ -144,7 +144,7 @@ func (r *rig) refuses(code model.Code, cmd *messages.Command) *messages.CommandR
 }
 
 // rows copies every row but the applied index, the sessions and the garbage,
-// whose release goes on with every entry.
+// which is released incrementally with every entry.
 func (r *rig) rows() map[string]string {
 	rows := map[string]string{}
 	for key, value := range r.ix.rows {

@@ -20,7 +20,7 @@ type session struct {
 	incarnation uint64
 	low         uint64 // the gateway has the results of all sequences up to this one
 	kept        []kept // by sequence, ascending, all above low
-	uploads     int    // under way
+	uploads     int    // in progress
 }
 
 // kept is one result in its encoded form in the session's row, with tag and length.

@@ -20,8 +20,8 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 	if field := wrongSetting(set.GetSettings()); field != "" {
 		return badField(field)
 	}
-	// An unlicensed value that is set already does not keep operators from changing other settings. It is refused only
-	// if the command names it.
+	// An unlicensed value that is set already does not keep operators from changing other settings. It is rejected only
+	// if the command sets it explicitly.
 	if set.Settings.AutoRebalance && (set.AutoRebalanceAsked || !c.cluster.GetSettings().GetAutoRebalance()) {
 		if d := c.grant().Deny(license.AutoRebalance).ForSetting("rebalance.automatic"); d != nil {
 			return c.unlicensed(d)

@@ -28,7 +28,7 @@ func (c *Catalog) BeginSurvey() {
 	c.survey = &survey{at: prefixFile, moved: c.applied, sums: make(map[string]*messages.TenantRow)}
 }
 
-// Survey reads the next rows. ok is false if no survey is under way.
+// Survey reads the next rows. ok is false if no survey is in progress.
 func (c *Catalog) Survey(rows int) (done, ok bool) {
 	s := c.survey
 	if s == nil {
@@ -91,7 +91,7 @@ func (c *Catalog) SurveyResult() (tenants, files uint64, differences []*messages
 	return tenants, s.files, differences
 }
 
-// Miscounted does a whole survey at once, for checkers.
+// Miscounted runs a complete survey in one call. It is used by checkers.
 func (c *Catalog) Miscounted() []*messages.UsageDifference {
 	under := c.survey
 	c.BeginSurvey()

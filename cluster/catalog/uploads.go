@@ -10,8 +10,8 @@ import (
 	"tiercel/messages"
 )
 
-// upload is a cached upload row: a large file under way, whose durable extents are staged in the manifest of the same
-// id.
+// upload is a cached upload row for a large file that is being written. Its durable extents are staged in the manifest
+// with the same id.
 type upload struct {
 	marks
 	id   uint64

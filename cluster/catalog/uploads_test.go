@@ -203,11 +203,11 @@ func TestGarbage_IsReleasedInBoundedStepsByEntriesOfAnyKind(t *testing.T) {
 	assert.Equal(t, chunks-perEntry, r.ix.count("m/")-1)
 	assert.Equal(t, 1, r.ix.count("g/"))
 
-	r.mustDo(deleteFile("/small", nil)) // garbage of its own, behind
+	r.mustDo(deleteFile("/small", nil)) // adds a separate garbage entry, later in the queue
 	assert.Equal(t, chunks-2*perEntry, r.ix.count("m/")-1)
 	assert.Equal(t, 2, r.ix.count("g/"))
 
-	r.c = catalog.New(r.ix) // a restart goes on where it was
+	r.c = catalog.New(r.ix) // the work resumes after a restart
 	require.NoError(t, r.c.Advance(r.index+1))
 	r.index++
 	assert.Zero(t, r.ix.count("m/")+r.ix.count("g/"))

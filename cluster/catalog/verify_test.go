@@ -22,7 +22,7 @@ func edit[M proto.Message](t *testing.T, ix *memIndex, key string, row M, change
 }
 
 // full is a catalog with a row of every kind: a file with extents inline and
-// one with a manifest, an upload under way, garbage, a key, a worker.
+// one with a manifest, an upload in progress, garbage, a key, a worker.
 func full(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDo(&messages.Command{Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{

@@ -117,7 +117,7 @@ func (c *Catalog) removeRule(e entry, tenant, prefix string) *messages.CommandRe
 	return &messages.CommandResult{Version: e.index}
 }
 
-// noteEdit records a change that cannot be made again if the cluster forgets it, so that operators can be told.
+// noteEdit records a change that cannot be replayed if the cluster loses it, so that operators can be notified.
 func (c *Catalog) noteEdit(e entry, tenant string) {
 	if t := c.tenants[tenant]; t != nil && t.row.VersionClock != nil {
 		t.row.VersionClock.EditedAt = e.index

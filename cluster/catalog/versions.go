@@ -66,8 +66,8 @@ func MarkerName(marker *messages.FileRow) string {
 	return decimal(marker.VersionID())
 }
 
-// displaced returns the version that a write or delete removes for good, or nil. Without versioning that is the current
-// file. While versioning is suspended it is the null version.
+// displaced returns the version that a write or delete permanently removes, or nil. Without versioning that is the
+// current file. While versioning is suspended it is the null version.
 func (c *Catalog) displaced(tenant, path string, current *messages.FileRow) *messages.FileRow {
 	switch rule := c.ruleFor(tenant, path); {
 	case enabled(rule):
@@ -235,8 +235,9 @@ func (c *Catalog) changeVersion(e entry, change *messages.ChangeVersion) *messag
 	return badField("action")
 }
 
-// deleteVersion removes a version or a delete marker for good. If that leaves an old version as the newest of its path,
-// it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never fall.
+// deleteVersion permanently removes a version or a delete marker. If that leaves an old version as the newest of its
+// path, it becomes the current file. It keeps its id and gets a new version number, so the numbers of a path never
+// fall.
 func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.FileRow) *messages.CommandResult {
 	if refused := c.purge(e, tenant, path, row); refused != nil {
 		return refused

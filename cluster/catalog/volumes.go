@@ -141,7 +141,7 @@ func (c *Catalog) sealVolume(e entry, seal *messages.SealVolume) *messages.Comma
 }
 
 // reopenVolume lets the only member of a volume append again after its restart. The volume gets a new generation, so
-// that no commit under way can refer to offsets that are used again.
+// that no in-flight commit can refer to reused offsets.
 //
 // If the member has recovered less than was committed, the missing range is recorded as lost, and the volume is sealed
 // at the recovered end. Appending at the old end would leave a hole, and appending below it would put other content

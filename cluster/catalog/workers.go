@@ -186,8 +186,8 @@ func (c *Catalog) transit(e entry, node string, to messages.WorkerState, missed 
 	}
 }
 
-// removeWorker removes a worker for good. If the worker has the only verified copy of content in use, the command must
-// be forced, and that content is recorded as lost.
+// removeWorker permanently removes a worker. If the worker has the only verified copy of content in use, the command
+// must be forced, and that content is recorded as lost.
 func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages.CommandResult {
 	node := remove.GetNode()
 	old := c.workers[node]

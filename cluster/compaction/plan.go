@@ -10,13 +10,13 @@ import (
 
 // Limits of one plan.
 const (
-	// MaxRetiring bounds the volumes with content that are being emptied at once.
+	// MaxRetiring limits how many volumes with content are emptied concurrently.
 	MaxRetiring = 4
 	// MaxRetiringBytes bounds their live content; one volume is always allowed.
 	MaxRetiringBytes = 4 << 30
-	// MaxDead bounds the volumes without content that are given up at once.
+	// MaxDead limits how many volumes without content are retired at a time.
 	MaxDead = 64
-	// MaxSalvage limits the damaged volumes that retire at once. The limit is separate because such a volume stays
+	// MaxSalvage limits how many damaged volumes retire concurrently. The limit is separate because such a volume stays
 	// until its unreadable files are deleted.
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.

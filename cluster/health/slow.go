@@ -51,8 +51,8 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 	for _, d := range disks {
 		state := s.disks[d.Node]
 		if state == nil {
-			// Judge a new disk at once, so that a new master does not trust the slow disk that made the old master hand
-			// over. Workers never report a single sample.
+			// Judge a new disk immediately, so that a new master does not trust the slow disk that made the old master
+			// hand over. Workers never report a single sample.
 			state = &diskState{wait: trustedAfter, changing: now.Add(-slowAfter)}
 		}
 		judged[d.Node] = state

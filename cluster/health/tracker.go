@@ -169,8 +169,8 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	return out
 }
 
-// Brake is the storm brake: many workers missing at once are more likely one
-// broken network than many broken disks, and copying would make it worse.
+// Brake is the storm brake. When many workers are missing at the same time, a network failure is more likely than many
+// disk failures, and re-replication would make it worse.
 type Brake struct {
 	Share  float64       // of the workers; 0.3
 	Window time.Duration // in which they went missing

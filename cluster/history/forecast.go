@@ -17,7 +17,7 @@ const (
 // FullAt forecasts when the free bytes of the disks of a type are used up, from the points of Day.
 //
 // It compares the median use in the three thirds of the points, and takes the lower of the two rates of growth. So a
-// single import, or a worker that was away for a moment, is no trend. It reports false if use has not grown both
+// single import, or a worker that was briefly offline, is not a trend. It reports false if use has not grown both
 // times, if there is less than an hour of points or no recent one, and if the day is more than five years away.
 func FullAt(day Series, diskType string, freeBytes int64, now time.Time) (time.Time, bool) {
 	day = Day.Recent(day)

@@ -27,7 +27,7 @@ type Series = []*messages.HistoryPoint
 
 func (r Range) points() int { return int(r.Length / r.Step) }
 
-// Start returns the start of the step that a moment lies in, in Unix milliseconds.
+// Start returns the start of the step that contains the given time, in Unix milliseconds.
 func (r Range) Start(at time.Time) int64 { return at.Truncate(r.Step).UnixMilli() }
 
 // Recent returns the points that lie within the range's length before the newest one.

@@ -41,7 +41,7 @@ func Install(
 	return next, true, false
 }
 
-// The master logs the time every NoteEvery, and at once when a licence ends. A larger step is a leap: the cluster was
+// The master logs the time every NoteEvery, and as soon as a licence expires. A larger step is a leap: the cluster was
 // off, or its clocks were wrong. A leap becomes final after a day.
 const (
 	jumpSlackMs   = int64(10 * time.Minute / time.Millisecond)
@@ -56,7 +56,7 @@ func isJump(old *messages.LicenseRow, nowMs int64) bool {
 }
 
 // Note returns the row after the time was logged, or nil if nothing changes. Time only goes forward, but a recent leap
-// can be undone, including an expiry that it caused. So a briefly wrong clock does not end a licence for good.
+// can be undone, including an expiry that it caused. So a briefly wrong clock cannot expire a licence permanently.
 func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	if old == nil || nowMs == old.SeenUnixMs || nowMs < old.SeenUnixMs && !undoesJump(old, nowMs) {
 		return nil

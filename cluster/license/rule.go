@@ -75,7 +75,7 @@ type Denial struct {
 	facts   map[string]string
 }
 
-// Names of the facts of a denial, beside feature, level and current_level.
+// Names of the details of a denial, in addition to feature, level and current_level.
 const (
 	factLicense = "license" // id of the one installed last
 	factExpired = "license_expired"

@@ -115,7 +115,7 @@ func Status(row *messages.LinkRow, own *messages.LinkSite) *messages.LinkStatus 
 	return s
 }
 
-// copyProgress sets the figures of a copy under way, and returns for how many milliseconds it has run.
+// copyProgress sets the figures of a copy in progress and returns its elapsed time in milliseconds.
 func copyProgress(s *messages.LinkStatus, own *messages.LinkSite) (elapsed int64) {
 	peer, walk := s.Link.Report.Peer, s.Link.Report.Walk
 	now := own.NowUnixMs // of the driver, which has dated the walk

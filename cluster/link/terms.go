@@ -60,7 +60,7 @@ func HandOver(source *messages.LinkPage, target *messages.LinkSite, walk *messag
 }
 
 // NextWalk returns the walk that must begin now, or nil. A cluster may have forgotten changes whenever it has a new
-// master, so that is followed by a walk, as is a loss of content. A walk under way ends first, unless a cluster was
+// master, so that is followed by a walk, as is a loss of content. A running walk finishes first, unless a cluster was
 // recovered.
 func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *messages.LinkSite) *messages.LinkWalk {
 	first := !sameGenerations(last, own, peer)

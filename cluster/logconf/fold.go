@@ -85,7 +85,7 @@ func apply(conf *raftpb.ConfState, index uint64, c *raftpb.ConfChangeV2) (*raftp
 	return changer.Tracker.ConfState(), nil
 }
 
-// Joint reports whether a change is under way.
+// Joint reports whether a configuration change is in progress.
 func Joint(conf *raftpb.ConfState) bool { return len(conf.VotersOutgoing) > 0 }
 
 // Contains reports whether id votes or learns.

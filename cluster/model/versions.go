@@ -22,7 +22,7 @@ const DetailDeleteMarker = "delete_marker"
 const (
 	// RecordsDir holds these and other records that are no files of users.
 	RecordsDir = "/.s3/"
-	// UploadsDir has an empty file for each upload under way, its record, named by the upload's id.
+	// UploadsDir holds one record per in-progress upload: an empty file named after the upload's id.
 	UploadsDir = RecordsDir + "uploads/"
 	// PartsDir has a directory with the parts of each upload, named by the upload's id.
 	PartsDir = RecordsDir + "parts/"
@@ -31,7 +31,7 @@ const (
 // LostFoundDir has the content that a recovery has found, and the versions that lost a conflict of a link.
 const LostFoundDir = "/lost+found/"
 
-// InRecordsDir reports whether a path or a prefix lies in RecordsDir.
+// InRecordsDir reports whether a path or a prefix is inside RecordsDir.
 func InRecordsDir(path string) bool { return strings.HasPrefix(path, RecordsDir) }
 
 // The hidden metadata in which the record of an upload names the file to be: its path, or its S3 bucket and key.

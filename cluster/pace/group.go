@@ -15,7 +15,7 @@ const (
 // stage of a write splits the writers into the first one and the rest, and groups stay small. It works like
 // commit_delay and commit_siblings of PostgreSQL, but measures both. The zero value is ready for use.
 type Grouping struct {
-	writers       int           // small writes that wait or are under way
+	writers       int           // small writes that are queued or in flight
 	peak, earlier int           // most writers in this period, and in the one before
 	latency       time.Duration // moving average of a write, without its delay
 }

@@ -6,8 +6,8 @@ const (
 	MaxPieceBytes = 4 << 20
 )
 
-// Piece returns how many bytes to move at once: a quarter of a second at the lowest non-zero rate, within bounds. This
-// keeps slow transfers smooth.
+// Piece returns how many bytes to transfer per step: a quarter second's worth at the lowest non-zero rate, within
+// bounds. This keeps slow transfers smooth.
 func Piece(rates ...uint64) uint64 {
 	piece := uint64(MaxPieceBytes)
 	for _, rate := range rates {

@@ -17,7 +17,7 @@ type Open struct {
 // outstanding bytes, so that a slow volume gets less; then the emptiest volume, which spreads sequential writes; then
 // the lowest id. Volumes in avoid are left out; ok is false when there is no other.
 //
-// One caller grants all writes and counts each at once, so concurrent writers do not all pick the same volume.
+// One caller grants all writes and counts each immediately, so concurrent writers do not all pick the same volume.
 func Choose(open []Open, avoid []uint64) (index int, ok bool) {
 	index = -1
 	for i := range open {

@@ -113,7 +113,7 @@ const (
 )
 
 // diskMatch is how well a type of disk suits a tier: SSD first for tiers 1 and 2, HDD first for tier 3 (docs/design.md
-// "Tiers"), unless the tier's row has a preference of its own.
+// "Tiers"), unless the tier's row specifies a preference.
 func diskMatch(t model.Tier, preference, diskType string) float64 {
 	type match struct{ nvme, ssd, hdd float64 }
 	m := match{1, 0.9, 0}
@@ -352,7 +352,7 @@ func Spread(workers []*Worker) (hosts, dcs, racks int) {
 	return len(d.hosts), len(d.dcs), len(d.racks)
 }
 
-// Machine identifies the host of a worker. A worker without a host label counts as a host of its own.
+// Machine identifies the host of a worker. A worker without a host label counts as a separate host.
 func (w *Worker) Machine() string {
 	if w.Host == "" {
 		return "\x00" + w.Node

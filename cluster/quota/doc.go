@@ -1,5 +1,5 @@
 // Package quota holds the rules of per-tenant limits: charges for files, admission of writes, reservations for writes
-// under way, and when a tenant will be full.
+// in flight, and when a tenant will be full.
 //
 // The ledger of reservations is soft state. cluster/catalog checks every command itself, so usage stays within the
 // limit even if the ledger is lost. The ledger refuses an oversized write before its bytes are sent, and keeps room for

@@ -11,9 +11,9 @@ import (
 
 const (
 	// Lease is how long a hold lives without renewal: longer than any write waits for its next piece. A write that ends
-	// normally releases its hold at once.
+	// normally releases its hold immediately.
 	Lease = 5 * time.Minute
-	// MaxHolds bounds the writes under way for which something is reserved.
+	// MaxHolds limits the number of in-flight writes that hold a reservation.
 	MaxHolds = 1 << 17
 )
 
@@ -124,7 +124,7 @@ func (l *Ledger) add(tenant string, bytes int64) {
 	}
 }
 
-// Reserved returns the bytes reserved for a tenant's writes under way.
+// Reserved returns the bytes reserved for a tenant's in-flight writes.
 func (l *Ledger) Reserved(tenant string) int64 { return l.reserved[tenant] }
 
 // Expire ends the holds whose lease has run out.

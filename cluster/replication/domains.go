@@ -43,7 +43,7 @@ func one(counts bool) int {
 	return 0
 }
 
-// sameHost reports whether two workers are on one host. A worker without a label is on a host of its own.
+// sameHost reports whether two workers are on one host. A worker without a label counts as a separate host.
 func sameHost(a, b *Worker) bool {
 	if a.Host == "" || b.Host == "" {
 		return a.Node == b.Node

@@ -9,7 +9,7 @@ import (
 )
 
 // DryRun returns what a rebalance, or the drain of the worker subject, would move if it began now: all moves, not only
-// those that can start at once.
+// those that can start immediately.
 func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, bytes uint64, blockers []string) {
 	in.PerWorker, in.Total, in.Settling, in.Failed = 0, 0, nil, nil
 	key := JobKey{Kind: kind, Subject: subject}

@@ -38,7 +38,7 @@ type planner struct {
 	nodes   []string // of workers, sorted
 	volumes []*volume
 	hosts   int                // of the workers that can hold copies
-	free    map[string]float64 // free bytes of each worker when all copies under way and planned are done
+	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
 	jobs    jobs
 	// incoming counts the copies that each worker receives, and total all of them. Both include copies that wait for
 	// their turn.
@@ -68,7 +68,7 @@ func newPlanner(in Input) *planner {
 	slices.Sort(p.nodes)
 	p.hosts = len(hosts)
 	for c, on := range in.Settling { // sums: the order does not matter
-		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // a worker that is away receives nothing
+		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // an offline worker receives nothing
 			p.incoming[c.Node]++
 			p.total++
 		}

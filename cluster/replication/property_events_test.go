@@ -80,7 +80,7 @@ func host(w *replication.Worker) string {
 	return w.Host
 }
 
-// calm brings back most workers; those that stay away are away for good.
+// calm brings back most workers. The others stay offline permanently.
 func (w *world) calm() {
 	for i := range w.workers {
 		x := &w.workers[i]

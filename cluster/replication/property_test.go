@@ -31,7 +31,7 @@ type world struct {
 	sound    map[replication.Copy]bool
 	healed   int
 	planned  replication.Output
-	reported []replication.Worker // by the newest heartbeats; nil: all tell at once what changes
+	reported []replication.Worker // as of the latest heartbeats; nil if all changes are reported immediately
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -278,8 +278,8 @@ func (w *world) settles(t *testing.T) {
 	require.Fail(t, "it does not converge", "%+v", w.planned.Steps)
 }
 
-// requireWhole: every volume with a source that can be read has the copies that there are
-// hosts for, on hosts of their own, and no other; nobody who leaves holds anything.
+// requireWhole checks that every volume with a readable source has exactly as many replicas as the hosts allow, each on
+// a separate host, and that no leaving worker holds a replica.
 func (w *world) requireWhole(t *testing.T) {
 	hosts := map[string]bool{}
 	for i := range w.workers {

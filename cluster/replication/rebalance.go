@@ -157,7 +157,7 @@ func (v *volume) isStable() bool {
 		len(v.good) == len(v.row.Members)
 }
 
-// nextMove returns the first move that helps: from the fullest worker, the largest volume.
+// nextMove returns the first move that improves the balance, trying the fullest worker and its largest volume first.
 func (p *planner) nextMove(held *holders) (move, bool) {
 	nodes := p.balanced()
 	for _, from := range nodes {

@@ -11,7 +11,7 @@ import (
 	"tiercel/messages"
 )
 
-// fullAndEmpty: a and b are full, c and d are empty, and 40 volumes of 10 GiB lie on a and b.
+// fullAndEmpty: a and b are full, c and d are empty, and 40 volumes of 10 GiB are stored on a and b.
 func fullAndEmpty(change ...func(*replication.Worker)) replication.Input {
 	i := input(workers(worker("a", free(500*gib)), worker("b", free(500*gib)),
 		worker("c", append(change, free(950*gib))...), worker("d", append(change, free(950*gib))...)))

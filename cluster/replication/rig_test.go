@@ -24,7 +24,7 @@ const (
 	decommissioned = messages.WorkerState_DECOMMISSIONED
 )
 
-// worker is healthy, half full, on a host of its own.
+// worker returns a healthy, half-full worker on a separate host.
 func worker(node string, change ...func(*replication.Worker)) replication.Worker {
 	w := replication.Worker{Worker: placement.Worker{
 		Node: node, State: healthy, Reached: true, Known: true, Writable: 500 * gib, Free: 500 * gib, Total: 1000 * gib,

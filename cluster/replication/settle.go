@@ -8,7 +8,7 @@ import (
 )
 
 // settleAll settles the copies that are not known to be whole: those added by jobs, damaged ones, and those whose
-// workers were away when the volume was sealed. To settle a copy is to make it equal to what the volume's row says.
+// workers were offline when the volume was sealed. To settle a copy is to make it match the volume's row.
 func (p *planner) settleAll(v *volume) {
 	for _, m := range v.pending {
 		p.settle(v, m)
@@ -27,8 +27,8 @@ func (p *planner) settle(v *volume, m *messages.VolumeMember) {
 	}
 	damaged, sources := m.Damaged, v.sources(m.Node)
 	if len(sources) == 0 && (damaged && anyVerified(v.row) || !damaged && m.Job != 0 && len(v.row.Digest) > 0) {
-		// Without a source, only a copy that may be whole already can be settled: that of a worker that was away, or a
-		// damaged one that may be sound when it is read again. A copy that a job has added is empty.
+		// Without a source, only a copy that may be whole already can be settled: that of a worker that was offline, or
+		// a damaged one that may be sound when it is read again. A copy that a job has added is empty.
 		return
 	}
 	key, why := p.jobOf(m), "its copy is not known to be whole"

@@ -43,7 +43,7 @@ type Input struct {
 	Failed   map[Copy]string
 	// JustVerified has the copies that were read or written completely a moment ago and are equal to the sealed volume.
 	JustVerified map[Copy]bool
-	// PerWorker limits the copies that one worker receives at once, and Total those of all workers; 0 means no limit.
+	// PerWorker limits the concurrent copies to one worker, and Total those to all workers; 0 means no limit.
 	PerWorker, Total int
 }
 

@@ -64,8 +64,8 @@ func TestRoster_RefusesWhatIsOldOrHearsay(t *testing.T) {
 	assert.False(t, r.Knows("a", 10))
 }
 
-// TestRoster_PagesBringAnybodyUpToDate: whoever follows After from anywhere, whatever
-// changes meanwhile, ends with what the roster has.
+// TestRoster_PagesBringAnybodyUpToDate: a client that pages with After from any position converges on the roster's
+// state, even if the roster changes in the meantime.
 func TestRoster_PagesBringAnybodyUpToDate(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 1))

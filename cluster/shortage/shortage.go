@@ -50,7 +50,7 @@ func present(nodes []string, rows []*messages.WorkerRow) (hosts, stay int) {
 			continue
 		}
 		stay++
-		on[cmp.Or(row.Host, "\x00"+nodes[i])] = true // a worker without a label is a host of its own
+		on[cmp.Or(row.Host, "\x00"+nodes[i])] = true // an unlabeled worker counts as a separate host
 	}
 	return len(on), stay
 }

@@ -14,7 +14,7 @@ type Input struct {
 	Incarnation      uint64
 	Status           *messages.ClusterStatusReply // of the master, with all volumes
 	Voters, Learners []uint64                     // Raft ids, as the master has them
-	Joint            bool                         // a change of the voters is under way
+	Joint            bool                         // a voter change is in progress
 	LogBehind        uint64                       // entries that this node has yet to apply
 }
 
@@ -71,7 +71,7 @@ func catchesUp(node string, volume *messages.VolumeRow, rows map[string]*message
 		switch {
 		case m.Damaged:
 		case m.Node == node:
-			behind = !complete && m.Job == 0 // a job brings new copies, which may go on for hours
+			behind = !complete && m.Job == 0 // a job adds new copies, which can take hours
 		case complete && rows[m.Node].GetState() == messages.WorkerState_HEALTHY:
 			source = true
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // DefaultRows are the rows that bootstrap writes into the log: the canonical
-// directories of docs/design.md "Tiers". Each call returns rows of its own.
+// directories of docs/design.md "Tiers". Each call returns a fresh copy.
 func DefaultRows() []*messages.TierRow {
 	return []*messages.TierRow{
 		{

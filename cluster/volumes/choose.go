@@ -89,7 +89,7 @@ func (p *planner) enough(t model.Tier, members []string) bool {
 	return len(members) >= len(most)
 }
 
-// outOfOrder reports whether a worker or its disk has failed, so that its open volumes must go on elsewhere.
+// outOfOrder reports whether a worker or its disk has failed, so that its open volumes must be replaced elsewhere.
 func outOfOrder(w Worker) bool {
 	return w.State != messages.WorkerState_LEFT &&
 		(w.State != messages.WorkerState_HEALTHY || w.Failing != "" || w.Suspect != "")

@@ -154,7 +154,7 @@ func (p *planner) sort(t model.Tier, best place) (stay, move []*open, ready bool
 	return stay, move, ready
 }
 
-// whyMove returns why a volume on members should go on at a place like best, or empty.
+// whyMove returns why a volume on members should be replaced by one placed like best, or "" if it should stay.
 func (p *planner) whyMove(t model.Tier, members []string, best place) string {
 	for _, node := range members {
 		switch w := p.byNode[node]; {

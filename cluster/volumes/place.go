@@ -9,12 +9,12 @@ import (
 	"tiercel/cluster/tier"
 )
 
-// clearlyHigher is the lead in score (placement.StableScore) that a worker needs for a volume to move to it: a type of
+// clearlyHigher is the score margin (placement.StableScore) that a worker needs for a volume to move to it: a type of
 // disk that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume
 // does not move again soon.
 const clearlyHigher = 0.10
 
-// Causes of a seal that lets a volume go on elsewhere.
+// Reasons to seal a volume and open its replacement elsewhere.
 const (
 	CauseMoreCopies      = "a new volume can have more copies"
 	CauseFewerCopies     = "it has more copies than its tier asks for"
@@ -35,9 +35,8 @@ type place struct {
 	scores []float64
 }
 
-// whyMove returns why a volume at old should be sealed and go on at best, where a new
-// volume would be; empty if it should stay. wanted is the number of copies that the tier
-// asks for.
+// whyMove returns why a volume at old should be sealed and replaced by a new volume at best, or "" if it should stay.
+// wanted is the number of copies that the tier requires.
 func whyMove(old, best place, wanted int) string {
 	switch {
 	case best.copies > old.copies:

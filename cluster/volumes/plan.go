@@ -32,7 +32,7 @@ const (
 	Seal               // fence what is there, then log SealVolume
 )
 
-// causeFull is the cause of an ordinary seal: the next volume goes on.
+// causeFull is the cause of an ordinary seal, after which writes continue in the next volume.
 const causeFull = "it is full"
 
 // Usable is a volume that takes appends now.

@@ -14,7 +14,7 @@ type Input struct {
 	Workers  []election.Candidate // every worker that the log knows
 	Voters   []uint64             // Raft ids
 	Learners []uint64
-	Joint    bool   // a change is under way
+	Joint    bool   // a configuration change is in progress
 	Self     uint64 // the master's
 	Failover bool   // licensed
 	Progress map[uint64]*messages.LogProgress
@@ -146,7 +146,7 @@ func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	return out
 }
 
-// standby keeps one learner beside a single voter, so that a manual takeover has a copy of the log.
+// standby keeps one learner in addition to a single voter, so that a manual takeover has a copy of the log.
 func standby(in Input, byID map[uint64]election.Candidate, candidates []election.Candidate, stay []uint64) *Change {
 	if len(stay) == 0 {
 		return nil

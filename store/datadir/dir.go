@@ -34,12 +34,12 @@ type Dir struct {
 
 	nodeMu sync.Mutex // guards node; never held during writes, because actors call Identity
 	node   NodeFile   // as it is on disk
-	aside  *Aside     // what this start has set aside, or nil
+	aside  *Aside     // data quarantined during this start, or nil
 }
 
 // Open locks and checks a data directory, or creates a new one with ids drawn from random. It empties tmp/ and counts
-// the start in node.yaml. A new directory is for a node that joins a cluster if joins is set, and else for one that
-// founds a cluster.
+// the start in node.yaml. A new directory is for a node that joins a cluster if joins is set, and otherwise for one
+// that bootstraps a cluster.
 //
 // Errors are model.Error: invalid_argument if the format version differs, conflict if the directory has other files,
 // unavailable if another process uses it or it cannot be written, cluster_full, and corrupt if a necessary part is
@@ -53,7 +53,7 @@ func Open(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
 func OpenToStart(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
 	return openDir(fsys, random, joins, func(n NodeFile) error {
 		if n.SupersededBy != 0 && joins {
-			return nil // all data will be set aside
+			return nil // all data will be quarantined
 		}
 		if n.GaveUpLog != "" {
 			return nil // an interrupted start may have set a part of the log aside

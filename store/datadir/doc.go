@@ -3,7 +3,8 @@
 //
 // Open changes nothing in a directory of another version or with files of other programs. OpenToStart also refuses a
 // directory that has lost its log, because the node has forgotten its votes. UpdateNode makes a change of node.yaml
-// durable before Identity returns it. Nothing is deleted: data that is set aside goes to quarantine/, with the reason.
+// durable before Identity returns it. Nothing is deleted: unusable data is moved to quarantine/, together with the
+// reason.
 //
 // Read dir.go first (Open), then nodefile.go.
 package datadir

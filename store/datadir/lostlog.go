@@ -40,8 +40,8 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 	return "", nil
 }
 
-// lostBeginning returns what is wrong in a directory of a founder without snapshots: a founder writes its first
-// snapshot before anything else.
+// lostBeginning returns what is wrong with a bootstrap node's directory that has no snapshots. Such a node writes its
+// first snapshot before anything else.
 func lostBeginning(fsys vfs.FS) (what string, err error) {
 	dirs := []string{files.LogDir}
 	for _, tier := range model.Tiers {

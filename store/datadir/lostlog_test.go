@@ -27,8 +27,8 @@ func smallSnapshot(fsys vfs.FS, index uint64) error {
 	return errors.Join(w.WriteChunk([]kv.Pair{{Key: "a", Value: "1"}}), w.Finish())
 }
 
-// lived makes the directory of a node that has lived: with a log that goes on from a
-// snapshot, and a volume. change is for node.yaml.
+// lived creates the directory of a node that has run before. It has a volume and a log that continues from a snapshot.
+// change modifies node.yaml.
 func lived(t *testing.T, fsys vfs.FS, change func(*NodeFile)) {
 	t.Helper()
 	d, err := openDataDir(fsys)
@@ -90,7 +90,7 @@ func tree(t *testing.T, fsys vfs.FS, dir string) map[string]string {
 func TestOpenToStart_ALostLogIsRefusedEveryTimeAndTheDirectoryStaysAsItIs(t *testing.T) {
 	held := func(n *NodeFile) { n.HeldLog = true }
 	joined := func(n *NodeFile) { n.HeldLog, n.Joined = true, true }
-	before := func(*NodeFile) {} // a founder from before it was written down that it holds the log
+	before := func(*NodeFile) {} // a bootstrap node that has not recorded that it holds the log
 	for _, c := range []struct {
 		name   string
 		change func(*NodeFile)

@@ -67,7 +67,7 @@ func (d *Dir) moveAside(op, target, reason string, node NodeFile, dirs ...string
 	return nil
 }
 
-// Aside describes the data that a start has set aside.
+// Aside describes the data that was quarantined at startup.
 type Aside struct {
 	Dir        string // below the data directory
 	Node       model.NodeID
@@ -76,7 +76,7 @@ type Aside struct {
 	Bytes      int64 // of the volumes
 }
 
-// SetAside returns what this start has set aside, or nil. Later starts do not know it any more.
+// SetAside returns the data quarantined during this start, or nil. Later starts do not report it.
 func (d *Dir) SetAside() *Aside { return d.aside }
 
 // countAside counts the volumes in target, including those that an interrupted start has moved there.

@@ -102,7 +102,7 @@ func TestSetAside_SurvivesACrashAnywhere(t *testing.T) {
 			d, err := joins(fsys)
 			require.NoError(t, err)
 			if !began.(bool) {
-				return // it ended before anything was to be set aside
+				return // it stopped before anything had to be quarantined
 			}
 			require.Empty(t, d.node.ClusterID)
 			for _, name := range superseding {

@@ -15,11 +15,11 @@ type buntIndex struct {
 	db   *buntdb.DB
 	tx   *buntdb.Tx // between Begin and End
 	len  int
-	walk *indexWalk // under way
+	walk *indexWalk // the walk in progress
 }
 
 // NewIndex makes an empty index. Its memory, and the ticker that buntdb keeps, are freed by the garbage collector. The
-// index also implements io.Closer to free them at once.
+// index also implements io.Closer to free them immediately.
 func NewIndex() Index { return newBuntIndex() }
 
 func newBuntIndex() *buntIndex {
@@ -36,7 +36,7 @@ func must(err error) {
 	}
 }
 
-// Close frees the index at once.
+// Close frees the index immediately.
 func (x *buntIndex) Close() error {
 	if err := x.db.Close(); !errors.Is(err, buntdb.ErrDatabaseClosed) {
 		return err
@@ -44,7 +44,7 @@ func (x *buntIndex) Close() error {
 	return nil
 }
 
-// read runs fn in the open transaction, or in one of its own.
+// read runs fn in the open transaction, or in a new one if none is open.
 func (x *buntIndex) read(fn func(tx *buntdb.Tx)) {
 	if x.tx != nil {
 		fn(x.tx)
@@ -56,7 +56,7 @@ func (x *buntIndex) read(fn func(tx *buntdb.Tx)) {
 	fn(tx)
 }
 
-// write runs fn in the open transaction, or in one of its own.
+// write runs fn in the open transaction, or in a new one if none is open.
 func (x *buntIndex) write(fn func(tx *buntdb.Tx)) {
 	if x.tx != nil {
 		fn(x.tx)

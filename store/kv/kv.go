@@ -18,8 +18,8 @@ type Index interface {
 	// transaction. Reads see the batch's own writes.
 	Begin()
 	End()
-	// Snapshot begins a walk over the state as it is now. Writes go on
-	// meanwhile; the walk still returns the state of its beginning. One at a time.
+	// Snapshot begins a walk over the current state. Writes may continue, but the walk does not see them. Only one walk
+	// can be open at a time.
 	Snapshot() Walk
 }
 

@@ -190,5 +190,5 @@ func cutField(p []byte) (field, rest []byte, err error) {
 	return p[n:][:length], p[n:][length:], nil
 }
 
-// FirstIndex is the index of a founder's first snapshot, which is empty and names the founder as the only voter.
+// FirstIndex is the index of the bootstrap node's first snapshot, which is empty and lists it as the only voter.
 const FirstIndex = 1

@@ -202,7 +202,7 @@ func splitBlocks(whole string) []string {
 }
 
 func TestSnapshot_FailuresOfTheDiskAreCoded(t *testing.T) {
-	noise := make([]byte, vfs.WritebackFrom) // a chunk that is written at once
+	noise := make([]byte, vfs.WritebackFrom) // a chunk that is written immediately
 	rand.NewChaCha8([32]byte{}).Read(noise)
 	for _, c := range []struct {
 		rule vfs.FaultRule

@@ -276,7 +276,7 @@ type dirFile struct {
 	opened fs.FileInfo // used only to identify the file
 }
 
-// WritebackFrom is the size from which a write is handed to the disk at once, in pieces of writebackBytes.
+// WritebackFrom is the size from which a write starts writeback immediately, in pieces of writebackBytes.
 const WritebackFrom = 256 << 10
 
 const writebackBytes = 1 << 20

@@ -276,7 +276,7 @@ func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
 	return 0, r.err(FaultWrite, f.name)
 }
 
-// Sync implements File. On a MemFS, an injected failure also makes the unsynced writes non-durable for good.
+// Sync implements File. On a MemFS, an injected failure also prevents the unsynced writes from ever becoming durable.
 func (f *faultFile) Sync() error {
 	if err := f.fs.check(FaultSync, f.name); err != nil {
 		if inner, ok := f.File.(interface{ failSync() }); ok {

@@ -193,7 +193,7 @@ func (m *MemFS) open(name string, writable bool) (File, error) {
 	return f, nil
 }
 
-// Remove implements FS. Removing an empty directory is durable at once.
+// Remove implements FS. Removing an empty directory is durable immediately.
 func (m *MemFS) Remove(name string) error {
 	return m.do("remove", name, true, func() error {
 		dir, dirName, base, err := m.lookup(name)

@@ -5,7 +5,7 @@
 //   - AppendBatch places all records of a batch or none. With sync they survive a power loss.
 //   - A read returns the bytes that were written, or an error that distinguishes a damaged record, a copy that is
 //     behind and a missing copy.
-//   - Fence ends the appends of a generation for good, also for a writer that still has the file open.
+//   - Fence permanently stops the appends of a generation, even for a writer that still has the file open.
 //   - A copy of a sealed volume is complete only if its digest matches the seal.
 //   - A damaged copy is reported in its State and stays where it is; other copies are not affected.
 //

@@ -34,7 +34,7 @@ func (v *Store) Drop(id model.VolumeID, replicaGen uint64) error {
 }
 
 // SetAside moves exactly the copy of this replica generation to
-// quarantine/volume-<id>.<n>/, with the reason beside it. Otherwise as Drop.
+// quarantine/volume-<id>.<n>/, together with the reason. Otherwise it behaves like Drop.
 func (v *Store) SetAside(id model.VolumeID, replicaGen uint64, reason string) error {
 	v.opening.Lock()
 	defer v.opening.Unlock()
@@ -118,7 +118,7 @@ func (v *Store) hasFileIn(tier model.Tier, id model.VolumeID) bool {
 	return false
 }
 
-// finishLeaving removes what is left of copies that were dropped or set aside.
+// finishLeaving removes what is left of copies that were dropped or quarantined.
 func (v *Store) finishLeaving(id model.VolumeID) error {
 	for _, tier := range model.Tiers {
 		if err := v.finish(tier, id); err != nil {

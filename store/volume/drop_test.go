@@ -68,7 +68,7 @@ func TestDrop_TakesOnlyTheCopyThatWasNamed(t *testing.T) {
 	assertReadable(t, v, 5, rec, placed)
 	_, err = v.Fence(5)
 	require.NoError(t, err)
-	fsys.SetCapacity(1) // deletes go on when the disk is full
+	fsys.SetCapacity(1) // deletes still work when the disk is full
 	require.NoError(t, v.Drop(5, 3))
 	_, err = v.ReadBody(5, placed[0].Offset, placed[0].RecordBytes, placed[0].HeaderCRC, 0, 1, nil)
 	storetest.AssertCode(t, model.CodeUnavailable, err, "not on this node")

@@ -37,8 +37,8 @@ const (
 	recordFixedBytes = 56
 	recordCRCOffset  = 8
 
-	// recordBlock is the unit of the body that has a checksum of its own, so that
-	// a range of a large record is read without the rest of it.
+	// recordBlock is the unit of the body that is checksummed separately, so that a range of a large record can be read
+	// without reading the rest.
 	recordBlock = 64 << 10
 
 	maxRecordBlocks = (model.MaxExtentBytes + recordBlock - 1) / recordBlock
@@ -61,7 +61,7 @@ type Record struct {
 	Body              []byte // up to model.MaxExtentBytes
 }
 
-// Placed says where a record lies in its volume.
+// Placed is the location of a record in its volume.
 type Placed struct {
 	Offset      uint64 // of the record in the volume file
 	RecordBytes uint64 // header and body

@@ -10,8 +10,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Replacement is a new copy that is fetched beside the existing one. The existing copy serves reads until the new one
-// is fully verified. A restart discards a Replacement. It is not safe for concurrent use.
+// Replacement is a new copy that is fetched alongside the existing one. The existing copy serves reads until the new
+// one is fully verified. A restart discards a Replacement. It is not safe for concurrent use.
 type Replacement struct {
 	volumes *Store
 	vol     *volume // the future copy

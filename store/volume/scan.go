@@ -75,7 +75,7 @@ func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, 
 }
 
 // Scan walks all records of a volume in order and verifies every checksum. fn must not keep rec.Body, and stops the
-// walk by returning an error. Damage does not end the walk: it goes on at the next intact record. At the end, damage is
+// walk by returning an error. Damage does not end the walk: it resumes at the next intact record. At the end, damage is
 // returned as a corrupt error that names volume, offset and count. Bad bytes beyond the intact end are not damage,
 // unless they are below the watermark: they are leftovers of appends that were not acknowledged as durable.
 func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, placed Placed) error) error {

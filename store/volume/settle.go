@@ -9,8 +9,8 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Trim cuts a fenced copy to end, if it is longer, and returns its length. A copy that was away while its volume was
-// sealed may hold bytes that no file names. The shorter watermark is durable before anything is cut. The remaining
+// Trim cuts a fenced copy to end, if it is longer, and returns its length. A copy that was offline while its volume was
+// sealed may hold bytes that no file references. The shorter watermark is durable before anything is cut. The remaining
 // bytes are durable when it returns.
 //
 // conflict: the copy still takes appends.

@@ -19,7 +19,7 @@ type sealedSource struct {
 	digest []byte
 	recs   []Record
 	placed []Placed
-	beside bool // a copy is replaced by one that was fetched beside it
+	beside bool // a copy is replaced by one that was fetched alongside it
 }
 
 // newSource seals a volume that was reopened once, so that it has two generations.
@@ -122,8 +122,8 @@ func (s *sealedSource) fill(v *Store) error {
 	}
 }
 
-// checkWhole: a copy that says it is sealed has exactly the bytes, and any other
-// becomes whole by going on.
+// checkWhole checks that a copy reported as sealed has exactly the expected bytes, and that any other copy can be
+// completed by resuming the transfer.
 func (s *sealedSource) checkWhole(t *testing.T, fsys *vfs.MemFS) (after *vfs.MemFS) {
 	t.Helper()
 	v := openVolumes(t, fsys)

@@ -52,7 +52,7 @@ type Store struct {
 	suspects  map[model.VolumeID]bool // copies in which a read found corruption
 }
 
-// volume is one copy. work serializes appends and changes of the meta; the state has a lock of its own, so that reading
+// volume is one copy. work serializes appends and changes of the meta; the state has a separate lock, so that reading
 // it never waits for the disk.
 type volume struct {
 	tier model.Tier
@@ -60,8 +60,8 @@ type volume struct {
 
 	work   sync.Mutex
 	meta   volumeMeta
-	broken bool // meta or header cannot be read: only reads of records go on
-	gone   bool // dropped or set aside; check it after taking the work lock
+	broken bool // meta or header cannot be read: only record reads still work
+	gone   bool // dropped or quarantined; check it after taking the work lock
 	writer *Writer
 
 	stateMu sync.Mutex

@@ -17,12 +17,10 @@ const (
 	maxAppendBuffer = 4 << 20
 )
 
-// Writer appends to one volume. One AppendBatch is under way at a time;
-// reading the volume goes on meanwhile.
+// Writer appends to one volume. Only one AppendBatch runs at a time. The volume can be read concurrently.
 //
-// A write that fails is cut off again and the writer stays usable. A Sync that
-// fails poisons it for good: the kernel may have dropped what was written and
-// would say so only once.
+// A failed write is truncated and the writer stays usable. A failed Sync poisons the writer permanently, because the
+// kernel may have dropped the written data and reports that only once.
 type Writer struct {
 	volumes    *Store
 	volume     *volume
@@ -147,7 +145,7 @@ func (w *Writer) poison(err error) {
 	}
 }
 
-// Poisoned is the failure that ended the writer for good, or nil.
+// Poisoned returns the error that permanently disabled the writer, or nil.
 func (w *Writer) Poisoned() error {
 	w.volume.work.Lock()
 	defer w.volume.work.Unlock()

@@ -51,7 +51,7 @@ func (m walModel) matches(t *testing.T, w *Log, rec *Recovery) bool {
 }
 
 // walRun plays a scenario and keeps the states that may be found afterwards:
-// from the last that was acknowledged as durable to that of the operation under way.
+// from the last that was acknowledged as durable to that of the operation in progress.
 type walRun struct {
 	w    *Log
 	may  []walModel
@@ -140,7 +140,7 @@ func checkWAL(t *testing.T, fsys *vfs.MemFS, v any) {
 	want.Torn = 0
 	require.Equal(t, &want, found, "a power loss took something of what the last start had found")
 
-	// And the log goes on.
+	// The log must still accept appends.
 	next := rec.Last + 1
 	entries := logged(next, next+5, 9)
 	require.NoError(t, w.Append(nil, entries, true))

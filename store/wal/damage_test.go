@@ -225,7 +225,7 @@ func TestWAL_ARestartAfterAFailedSyncFindsOnlyWhatStays(t *testing.T) {
 					w.Append(&HardState{Term: 2, Vote: 9, Commit: before}, large(before+2, before+4, 2), true))
 				storetest.CutFile(t, fsys, w.active().path(), min(cut, w.active().size-durable))
 
-				fsys = fsys.Crash(storetest.Rand(1), false) // the process ends, the machine goes on
+				fsys = fsys.Crash(storetest.Rand(1), false) // the process exits, but the machine keeps running
 				w, rec := open(fsys)
 				require.GreaterOrEqual(t, rec.Last, before)
 				found, err := w.Entries(1, rec.Last+1, 0)

@@ -29,7 +29,7 @@ type frameRef struct {
 // termRun says that entries from first on, up to the next run, have a term.
 type termRun struct{ first, term uint64 }
 
-// reset empties the index; the log goes on after base.
+// reset empties the index; the log continues after base.
 func (x *logIndex) reset(base, baseTerm uint64) {
 	*x = logIndex{base: base, baseTerm: baseTerm, last: base}
 }

@@ -32,15 +32,14 @@ type Options struct {
 // segments under log/. It is safe for concurrent use; appends are one at a time.
 //
 // An entry at or below the last index replaces it and all after it, as Raft
-// truncates. A write that fails is cut off again and the log stays usable; a
-// sync that fails poisons it for good.
+// truncates. A failed write is truncated and the log stays usable. A failed sync poisons the log permanently.
 type Log struct {
 	fs  vfs.FS
 	opt Options
 
 	work     sync.Mutex // serializes changes to files
 	buf      []byte
-	pending  []frameRef // of the append under way
+	pending  []frameRef // of the append in progress
 	kept     int        // round-robin position of keepOneMore
 	poisoned error
 

@@ -24,7 +24,7 @@ func TestWAL_SegmentsThatSomebodyDeletesArePutBack(t *testing.T) {
 		for _, name := range names {
 			require.NoError(t, fsys.Remove(files.LogDir+"/"+name))
 		}
-		for i := 90; i < 100; i++ { // the active one at once, the others one by one
+		for i := 90; i < 100; i++ { // restores the active segment first, then the others one by one
 			mustLog(t, w, nil, want[i:i+1])
 		}
 		assert.Subset(t, segmentNames(t, fsys), names)

@@ -140,8 +140,8 @@ func (w *Log) TruncateBefore(index uint64) error {
 	return nil
 }
 
-// Reset drops all entries: the log goes on after a snapshot at index, whose
-// term is given. Durable when it returns nil.
+// Reset drops all entries, so that the log continues after a snapshot with the given index and term. The change is
+// durable when Reset returns nil.
 func (w *Log) Reset(index, term uint64) error {
 	const op = "reset log"
 	w.work.Lock()

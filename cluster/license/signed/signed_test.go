@@ -254,7 +254,7 @@ func FuzzVerify(f *testing.F) {
 			}
 			return
 		}
-		// Whoever is believed renders to what was signed.
+		// An accepted licence must render to the payload that was signed.
 		payload, _, err := split(text)
 		if err != nil || l.payload() != payload {
 			t.Fatalf("read %q as %q", payload, l.payload())

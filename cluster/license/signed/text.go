@@ -34,7 +34,7 @@ type Licence struct {
 	Level      license.Level
 	Issued     time.Time // whole seconds
 	Expires    time.Time // the first moment at which it is over
-	MaxWorkers uint64    // a limit of its own; 0: the level's
+	MaxWorkers uint64    // per-licence limit; 0 means the level's limit
 	Cluster    string    // id of the only cluster it is for; empty: any
 	// Development: signed with the key that everybody has.
 	Development bool

@@ -10,7 +10,7 @@ import (
 
 // Error turns an error of the file system into a coded one: cluster_full when the disk is
 // full, else the code given. It returns nil if err is nil. The text in what
-// becomes the message; err, which may name paths of this machine, is kept beside it for logs.
+// becomes the message; err, which may contain local paths, is kept separately for logs.
 func Error(code model.Code, op, what string, err error) error {
 	if err == nil {
 		return nil

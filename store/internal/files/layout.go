@@ -9,7 +9,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Directories of the data directory, as docs/api.md "Data directory" names them.
+// Directories of the data directory, as listed in docs/api.md "Data directory".
 const (
 	LogDir        = "log"
 	SnapshotsDir  = "snapshots"
