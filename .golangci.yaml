@@ -1,4 +1,4 @@
-# What 'make golangci' looks for beside go vet and staticcheck, which 'make lint' runs:
+# The checks of 'make golangci', in addition to go vet and staticcheck, which 'make lint' runs:
 # rules whose findings are mostly faults, not matters of taste.
 version: "2"
 run:

@@ -95,7 +95,7 @@ planted:
 	go test -count=1 -timeout 60m ./internal/planted
 
 # Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
-# processor runs beside them, at the lowest priority.
+# processor runs concurrently, at the lowest priority.
 ci: size openapi golangci lint unit python dashboard-test s3-clients
 	@nice -n 19 $(MAKE) --no-print-directory stories sim-fresh race-compile packages-test >bin/beside.log 2>&1 & \
 		beside=$$!; \
@@ -122,7 +122,7 @@ openapi:
 			--ruleset .ci/spectral.yaml httpapi/openapi.json; \
 	fi
 
-# golangci-lint has more dependencies than Tiercel, so it has a module of its own. It is
+# golangci-lint has more dependencies than Tiercel, so it has a separate module. It is
 # built once; its configuration is .golangci.yaml.
 golangci: bin/golangci-lint
 	bin/golangci-lint run ./...
@@ -172,7 +172,7 @@ sim-fresh:
 	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
 	@$(MAKE) --no-print-directory sim-space SEED=$(FRESH_SEED) SPACE_SEEDS=$(FRESH_SPACE_SEEDS)
 
-# Partitions of real processes by a packet filter, in a network namespace of its own;
+# Partitions of real processes by a packet filter, in a separate network namespace;
 # it needs root and iptables.
 drill-partitions:
 	@if unshare -n iptables -L >/dev/null 2>&1; then \
@@ -188,7 +188,7 @@ drill-readme:
 	@test="go test -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
-# Disks of real processes that hang, fail and fill up, in a mount namespace of its own;
+# Disks of real processes that hang, fail and fill up, in a separate mount namespace;
 # it needs root, loop devices and mkfs.ext4.
 drill-disks:
 	@if unshare -m sh -c 'mount --make-rprivate / && d=$$(mktemp -d) && truncate -s 16M $$d.img && \

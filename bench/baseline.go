@@ -36,8 +36,7 @@ func echo(ctx *fasthttp.RequestCtx) {
 
 var echoed [4 << 10]byte
 
-// appender is bare group commit: all that has queued while the last batch was
-// being synced is written and synced at once.
+// appender is bare group commit: everything queued during the previous sync is written and synced as one batch.
 type appender struct {
 	file    *os.File
 	mu      sync.Mutex

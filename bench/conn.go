@@ -12,9 +12,8 @@ import (
 	"time"
 )
 
-// conn is one keep-alive HTTP/1.1 connection with one request under way. The
-// client shares the machine with the server, so it does only what the bench
-// needs: no pools, no header maps, buffers reused. It redials after an error.
+// conn is one keep-alive HTTP/1.1 connection with one request in flight. The client shares the machine with the server,
+// so it does only what the bench needs: no pools, no header maps, buffers reused. It redials after an error.
 type conn struct {
 	addr    string
 	timeout time.Duration // of one request, whole

@@ -2,7 +2,7 @@
 // on the same machine meets it: closed loop, keep-alive, one connection per
 // worker.
 //
-//	go run ./bench suite                                the standard set, side by side, on a server of its own
+//	go run ./bench suite                                the standard set, side by side, on a dedicated server
 //	go run ./bench compare --old A --new B              programs by turns in one run, as ratios with their spread
 //	go run ./bench million --files 1000000 --size 1024  memory and disk per small file, time to restart
 //	go run ./bench largefile --size 5GiB                one huge file in and out, server memory meanwhile

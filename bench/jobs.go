@@ -12,7 +12,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// besideJobs measures the p99 of durable PUTs at rest and beside background work.
+// besideJobs measures the p99 of durable PUTs on an idle cluster and during background work.
 type besideJobs struct {
 	rig
 	out     io.Writer

@@ -12,7 +12,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// linkBench measures a link between two clusters of its own.
+// linkBench starts two clusters and measures a link between them.
 type linkBench struct {
 	rig
 	nodes, rate, files int

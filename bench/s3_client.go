@@ -63,7 +63,7 @@ func (s *s3Signer) sign(host string, q request) (target, header string) {
 // s3PartBytes is the part size of the AWS command line and of boto3.
 const s3PartBytes = 8 << 20
 
-// putInParts stores file n as a multipart upload, with one part under way on each of conns.
+// putInParts stores file n as a multipart upload, with one part in flight on each of conns.
 func putInParts(s *fileSet, parts int, conns []*conn) operation {
 	part := make([]byte, s3PartBytes)
 	fillRandom(part, 2)

@@ -11,8 +11,8 @@ import (
 	"strconv"
 )
 
-// fileSet is files of one size under one prefix, named and filled by number, so
-// that any of them can be made again and compared.
+// fileSet is a set of equally sized files under one prefix. Name and content derive from a file's number, so any file
+// can be regenerated for comparison.
 type fileSet struct {
 	prefix string // "/bench/r1/": begins and ends with a slash
 	size   int

@@ -320,8 +320,8 @@ func TestAccess_ATokenOfATenantIsShownItsOwnLimitOnly(t *testing.T) {
 	assert.Contains(t, string(as("all-ro", "").body), `"tenant":"umbrella"`)
 }
 
-// A shell in which TIERCEL_TENANT is set sends it with every verb, and whoever watches the
-// cluster, or probes a node, asks about no tenant.
+// If TIERCEL_TENANT is set, every command sends it, including cluster monitoring and node probes, which do not concern
+// any tenant.
 func TestAccess_ATenantSaysNothingWhereTheDocumentHasNone(t *testing.T) {
 	doc, _ := readDocument(t)
 	open, locked := inMemory(t, Config{}), guarded(t, Config{})

@@ -70,7 +70,7 @@ func TestBatchRead_KeepsTenantsApart(t *testing.T) {
 
 func TestBatchRead_WhatIsReadCanBeStoredAgain(t *testing.T) {
 	w := inMemory(t, Config{})
-	for i := range 300 { // more than are looked up at once
+	for i := range 300 { // more than one lookup batch
 		w.put(fmt.Sprintf("/models/%d", i), pattern(i))
 	}
 	var paths []string

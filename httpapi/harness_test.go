@@ -121,7 +121,7 @@ func (w *world) get(path string, headers ...string) reply {
 	return w.do("GET", fileURL+path, nil, headers...)
 }
 
-// raw writes bytes on a connection of their own and reads one answer.
+// raw writes text on a new connection and reads one response.
 func (w *world) raw(text string) reply {
 	w.t.Helper()
 	r, _ := w.exchange(text, false)

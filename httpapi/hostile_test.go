@@ -17,9 +17,8 @@ import (
 	"tiercel/httpapi/request"
 )
 
-// answers sends bytes on a connection of its own, ends the sending side, and reads
-// every answer until the server closes. It fails when the server does not close, or
-// says something that is no HTTP.
+// answers sends raw on a new connection, closes the write side, and reads all responses until the server closes. It
+// fails if the server does not close or sends invalid HTTP.
 func (w *world) answers(raw string, methods ...string) []reply {
 	w.t.Helper()
 	c, err := w.dial()

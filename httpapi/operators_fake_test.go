@@ -66,7 +66,7 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 		return answered(g.Archive(ctx))
 	}
 	if declared := messages.OperatorRequestOf(request); declared.GetReply() == "StartJobReply" {
-		// A new kind of job needs no case of its own for the tests that call every route.
+		// The tests that call every route need no separate case for a new kind of job.
 		return answered(g.started(messages.JobKind_REPAIR, "", false), g.note(declared.GetDoes()))
 	}
 	return nil, model.Errorf(model.CodeInternal, "ask the master", "the fake does not know %T", request)

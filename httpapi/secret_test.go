@@ -71,7 +71,7 @@ func TestTLS_CarriesWhatPlainConnectionsDo(t *testing.T) {
 // a deadline, and moves, is no reason to break the connection.
 func TestTLS_ASlowClientThatMakesProgressIsServedAndAStalledOneCut(t *testing.T) {
 	t.Parallel()
-	content := pattern(7 << 20) // more than what the kernel takes at once
+	content := pattern(7 << 20) // more than the kernel buffers
 	limits := Config{StallTimeout: 2 * time.Second, MinBytesPerSecond: 1, RateGrace: time.Minute}
 	ask := func(w *world) net.Conn {
 		c, err := w.dial()

@@ -102,9 +102,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	return nil
 }
 
-// Shutdown stops accepting, lets requests under way finish, and closes idle
-// connections. When ctx ends first, the requests left are cut off and the
-// error of ctx is returned.
+// Shutdown stops accepting connections, lets requests in flight finish, and closes idle connections. If ctx is done
+// first, it aborts the remaining requests and returns the error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopped = true

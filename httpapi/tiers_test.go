@@ -152,7 +152,7 @@ func TestConfig_TakesAMergePatch(t *testing.T) {
 	}
 }
 
-// What was named goes on to where the licence is judged; what only stays does not.
+// The licence check applies only if the request explicitly enables the setting, not if it leaves it unchanged.
 func TestConfig_SaysWhetherAutomaticRebalancesWereAskedForByName(t *testing.T) {
 	for body, asked := range map[string]bool{
 		`{"rebalance":{"automatic":true}}`:                            true,

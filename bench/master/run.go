@@ -18,7 +18,7 @@ type Options struct {
 	Workers  int
 	Seed     uint64
 	Interval time.Duration // of heartbeats
-	Killed   int           // at once, to see how soon that is noticed
+	Killed   int           // killed simultaneously, to measure the detection time
 	// Measuring, if not nil, is called when a phase ("join", "serve") begins. done is called when it ends.
 	Measuring func(part string) (done func())
 }
@@ -42,7 +42,7 @@ type Result struct {
 	// Processor time per worker and heartbeat interval, by part of the master's node.
 	Membership, Coordinator, Catalog, Node time.Duration
 
-	// Processor time per worker when all join at once, and the virtual time that the join took.
+	// CPU time per worker when all workers join simultaneously, and the virtual time that the join took.
 	JoinMembership, JoinNode time.Duration
 	JoinTook                 time.Duration
 
@@ -139,7 +139,7 @@ func (c *cluster) baseline(r *Result) error {
 	return nil
 }
 
-// join lets all workers greet at once.
+// join makes all workers greet the cluster simultaneously.
 func (c *cluster) join(r *Result, o Options) error {
 	from := c.world.Elapsed()
 	defer o.measuring("join")()

@@ -18,13 +18,13 @@ func TestRun_TheRealMasterHearsSimulatedWorkersAndMissesTheDead(t *testing.T) {
 	assert.Equal(t, 2, parts)
 	for i, missed := range []float64{3, 5, 10} {
 		d := first.Detected[i]
-		// Judged four times an interval at least, and logged at once.
+		// Health is evaluated at least four times per interval, and a change is logged immediately.
 		assert.GreaterOrEqual(t, d.Least, missed)
 		assert.LessOrEqual(t, d.Most, missed+0.3)
 	}
 	assert.Zero(t, first.False)
 	assert.Zero(t, first.Oversize)
-	// One that is under way at an end of the span may be on either side.
+	// A heartbeat in flight at either end of the measurement may or may not be counted.
 	assert.InDelta(t, intervalsMeasured*(o.Workers+voters), first.Heartbeat.Count, 3)
 	assert.Positive(t, first.Membership)
 	assert.Positive(t, first.JoinNode)

@@ -82,7 +82,7 @@ type Retiered struct {
 	Unchanged  int64           `json:"unchanged"` // they were in the tier already
 	MovedBytes int64           `json:"moved_bytes"`
 	Failed     []RetierFailure `json:"failed"`
-	Next       string          `json:"next"` // send it as After to go on; empty: all is done
+	Next       string          `json:"next"` // send it as After to continue; empty when done
 }
 
 // RetierFailure is a file that could not be moved.

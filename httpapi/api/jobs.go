@@ -9,7 +9,7 @@ type JobList struct {
 
 // RebalanceList has the rebalances that are remembered, the newest first.
 type RebalanceList struct {
-	Current *Job  `json:"current"` // null: none is under way
+	Current *Job  `json:"current"` // null if no job is in progress
 	Jobs    []Job `json:"jobs"`
 }
 
@@ -25,10 +25,10 @@ type Job struct {
 	Progress       Progress     `json:"progress"`
 	EtaSeconds     *float64     `json:"eta_seconds"` // null: not known
 	BytesPerSecond float64      `json:"bytes_per_second"`
-	Limit          *int64       `json:"bandwidth_limit_bytes_per_second"` // of its own; null: only the cluster's
+	Limit          *int64       `json:"bandwidth_limit_bytes_per_second"` // per job; null: only the cluster's applies
 	Blockers       []string     `json:"blockers" names:""`                // why it cannot continue
 	Quarantined    []Quarantine `json:"quarantined"`
-	Moves          []Move       `json:"moves"` // under way
+	Moves          []Move       `json:"moves"` // in progress
 	CreatedAt      *Timestamp   `json:"created_at"`
 	ChangedAt      *Timestamp   `json:"changed_at"`
 	EndedAt        *Timestamp   `json:"ended_at"` // null: it has not ended
@@ -47,7 +47,7 @@ type Progress struct {
 	Percent    float64 `json:"percent"` // of the bytes or, where there are none, of the items; 100 only when it is done
 }
 
-// Quarantine is an item that could not be done; the job goes on without it.
+// Quarantine is an item that failed. The job continues without it.
 type Quarantine struct {
 	VolumeID uint64     `json:"volume_id"`
 	Reason   string     `json:"reason" names:""`

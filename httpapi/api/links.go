@@ -44,11 +44,11 @@ type Link struct {
 
 	Paused    bool    `json:"paused"`    // changes are queued, and not sent
 	Switching bool    `json:"switching"` // neither cluster takes writes until the switch ends
-	Comparing bool    `json:"comparing"` // a comparison is under way or due
+	Comparing bool    `json:"comparing"` // a comparison is in progress or due
 	Error     *string `json:"error"`     // why there is no contact; null: there is
 
 	LagSeconds    float64         `json:"lag_seconds"`    // age of the oldest change that may not have arrived
-	CompleteUntil *Timestamp      `json:"complete_until"` // all older changes have arrived; null: a copy is under way
+	CompleteUntil *Timestamp      `json:"complete_until"` // all older changes have arrived; null during a copy
 	Backlog       LinkAmount      `json:"backlog"`        // not sent yet, in both directions
 	Copy          LinkCopy        `json:"copy"`           // progress of the first copy
 	Held          int64           `json:"held"`           // files that cannot be sent, in both clusters
@@ -74,7 +74,7 @@ type LinkCopy struct {
 // LinkComparison is a comparison of all linked paths in both clusters.
 type LinkComparison struct {
 	StartedAt    *Timestamp `json:"started_at"`     // null: not known
-	EndedAt      *Timestamp `json:"ended_at"`       // null: it is under way
+	EndedAt      *Timestamp `json:"ended_at"`       // null while in progress
 	Checked      int64      `json:"checked"`        // files
 	Differences  int64      `json:"differences"`    // paths that differed although no change was on its way
 	OnlyInTarget int64      `json:"only_in_target"` // of these, files that a one-way link leaves alone

@@ -12,7 +12,7 @@ type Quota struct {
 	LimitBytes    *int64 `json:"limit_bytes"` // null: there is none
 	LimitFiles    *int64 `json:"limit_files"` // null: there is none
 	UsedBytes     int64  `json:"used_bytes"`
-	ReservedBytes int64  `json:"reserved_bytes"` // set aside for writes under way
+	ReservedBytes int64  `json:"reserved_bytes"` // reserved for writes in flight
 	OverQuota     bool   `json:"over_quota"`     // the usage is above a limit
 	Files         int64  `json:"files"`
 	// ForecastFullAt is when usage will reach the limit, by the trend that the current master has observed. It is null

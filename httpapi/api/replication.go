@@ -2,7 +2,7 @@ package api
 
 // Replication reports the missing copies and the lag of all tiers.
 type Replication struct {
-	PendingOperations int64             `json:"pending_operations"` // copies under way or wanted
+	PendingOperations int64             `json:"pending_operations"` // copies in progress or needed
 	Tiers             []TierReplication `json:"tiers"`
 }
 

@@ -1,6 +1,6 @@
 package api
 
-// ClusterStatus is the state of the cluster. Parts that are not known are null, and Unknown names them.
+// ClusterStatus is the state of the cluster. Unavailable parts are null and are listed in Unknown.
 type ClusterStatus struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	Epoch     string `json:"epoch,omitempty"` // generation.term
@@ -74,10 +74,10 @@ type StatusReplication struct {
 	// OldestDebtSeconds is for how long copies have been missing; null: only the master
 	// knows, and it did not answer.
 	OldestDebtSeconds *float64 `json:"oldest_debt_seconds"`
-	PendingOperations int64    `json:"pending_operations"` // copies under way or wanted
+	PendingOperations int64    `json:"pending_operations"` // copies in progress or needed
 }
 
-// StormBrake holds mass repair back when many workers go missing at once.
+// StormBrake suspends mass repair when many workers go missing at the same time.
 type StormBrake struct {
 	Engaged        bool    `json:"engaged"`
 	Reason         *string `json:"reason"` // null: it is not engaged
@@ -123,7 +123,7 @@ type PromoteRequest struct {
 	WorkerID string `json:"worker_id"` // or its name
 }
 
-// Promotion is the answer to a PromoteRequest. The worker takes the lead a moment later.
+// Promotion is the response to a PromoteRequest. The worker becomes the leader shortly afterwards.
 type Promotion struct {
 	WorkerID   string `json:"worker_id"`
 	WorkerName string `json:"worker_name,omitempty" names:"WorkerID"`

@@ -1,6 +1,6 @@
 package api
 
-// Upload is a resumable upload that is under way.
+// Upload is a resumable upload that is in progress.
 type Upload struct {
 	UploadID  string    `json:"upload_id"`
 	Path      string    `json:"path"` // of the file that it will become

@@ -31,8 +31,8 @@ type VersioningChange struct {
 	DirectoryLock
 }
 
-// FileVersion is a current or old version of a file, or a delete marker. Its Version names it for as long as it is
-// kept.
+// FileVersion is a current or old version of a file, or a delete marker. Its Version identifies it for as long as it is
+// retained.
 type FileVersion struct {
 	File
 	Current      bool `json:"current"`       // a plain read of the path returns it
@@ -52,8 +52,8 @@ type VersionListing struct {
 	NextCursor string        `json:"next_cursor"` // empty at the end
 }
 
-// Rollback makes old versions current again, as new versions: all of them at one moment, or none. The version 0 deletes
-// its file.
+// Rollback restores old versions as new current versions. It is atomic: either all are restored or none. Version 0
+// deletes the file.
 type Rollback struct {
 	Steps []VersionRef `json:"steps"` // at most 1,000, and 64 KiB as JSON
 }

@@ -13,8 +13,8 @@ type Worker struct {
 	Name        string  `json:"name,omitempty" names:"WorkerID"`
 	Address     string  `json:"address"`      // host:port for other nodes
 	HTTPAddress *string `json:"http_address"` // URL for clients
-	// State is healthy, degraded (some heartbeats missed), unreachable, decommissioned (its
-	// copies have been replaced), left (removed for good) or unknown.
+	// State is healthy, degraded (some heartbeats missed), unreachable, decommissioned (its copies have been replaced),
+	// left (removed permanently) or unknown.
 	State            string     `json:"state"`
 	SilentSince      *Timestamp `json:"silent_since"` // time of its last heartbeat; null: it is healthy and reports
 	MissedHeartbeats int        `json:"missed_heartbeats"`

@@ -28,7 +28,7 @@ import (
 const (
 	// MaxPathsBytes bounds the list of paths of a POST /batch/read.
 	MaxPathsBytes = 4 << 20
-	// statAhead is how many paths are looked up at once; the log is asked once for them.
+	// statAhead is the number of paths looked up in one batch. Each batch queries the log once.
 	statAhead = 128
 )
 
@@ -168,7 +168,7 @@ func (f *foundRow) unchecked() bool {
 		f.err != nil && render.ClientError(f.err).Details[model.DetailConsistency] == model.ConsistencyUnchecked
 }
 
-// lookAhead asks for the next paths, all at once.
+// lookAhead looks up the next batch of paths.
 func (st *tarStream) lookAhead() error {
 	if err := st.base.Err(); err != nil {
 		return err
@@ -244,8 +244,8 @@ func (st *tarStream) WriteTo(w io.Writer) (total int64, err error) {
 	return total, err
 }
 
-// more makes the next piece: of the file under way, or the header of the next and
-// its first piece, or the end.
+// more produces the next piece of the current file, or the next file's header and first piece, or the end of the
+// archive.
 func (st *tarStream) more() error {
 	switch {
 	case st.src != nil:
@@ -261,7 +261,7 @@ func (st *tarStream) more() error {
 	return st.tar.Close()
 }
 
-// piece adds the next piece of the file under way.
+// piece adds the next piece of the current file.
 func (st *tarStream) piece() error {
 	if st.at == st.end {
 		st.src.Close(st.base)

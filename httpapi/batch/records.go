@@ -18,7 +18,7 @@ import (
 const maxRecordBytes = model.MaxExtentBytes + model.MaxPathBytes + 2*model.MaxMetaBytes
 
 // recordsDecoder reads messages.BatchRecord, each prefixed with its length as a varint, as protodelim writes them.
-// Protodelim itself would allocate the declared length at once; here the buffer grows as data arrives. A record that
+// Protodelim itself would allocate the declared length up front; here the buffer grows as data arrives. A record that
 // cannot be decoded is a bad item, and so is one that is too long: the length says where the next begins.
 type recordsDecoder struct {
 	in      *bufio.Reader

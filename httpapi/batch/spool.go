@@ -21,9 +21,8 @@ const (
 	spoolCoding = 2 << 20
 )
 
-// spool holds an answer that grows while its request is still being read: many clients read
-// nothing before they have sent everything. It begins in memory and goes on in a compressed file
-// without a name, which is gone with the process.
+// spool buffers a response while the request is still being read, because many clients do not read until they have sent
+// everything. It starts in memory and spills to an unnamed compressed file, which disappears when the process exits.
 type spool struct {
 	dir     string
 	memory  request.Share

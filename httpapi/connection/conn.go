@@ -186,9 +186,9 @@ func (c *Conn) received(n int, err error) {
 	}
 }
 
-// Close closes the connection. If the client may still be sending, closing at once would
-// make its kernel drop our answer together with the connection. So our side ends first, and
-// what the client sends is read and dropped until it ends its own, within bounds.
+// Close closes the connection. If the client may still be sending, closing immediately would make its kernel discard
+// our response. Close therefore shuts down the write side first, then reads and discards input, within limits, until
+// the client closes its side.
 func (c *Conn) Close() error {
 	c.once.Do(func() {
 		if c.Linger.Load() {

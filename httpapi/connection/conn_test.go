@@ -14,8 +14,8 @@ import (
 	"tiercel/httpapi/meters"
 )
 
-// silentConn is a client that neither sends nor takes anything. Its deadlines pass at once, and
-// after some of them it is closed.
+// silentConn is a client that neither writes nor reads. Its deadlines expire immediately, and it is closed after
+// several expirations.
 type silentConn struct {
 	net.Conn
 	waits []time.Duration // what each deadline gave the client

@@ -35,8 +35,7 @@ func TestConn_BytesTakenOutOfWhatTheKernelHoldsAreProgress(t *testing.T) {
 	}
 }
 
-// writeToFull writes to a connection whose kernel takes no more, and whose client goes on
-// taking or does not.
+// writeToFull writes to a connection whose kernel buffer is full. The client keeps reading if taking is true.
 func writeToFull(t *testing.T, stall time.Duration, taking bool) error {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -16,10 +16,9 @@ const maxTenantPlace = 128
 // Castagnoli is the table of CRC-32C.
 var Castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// A cursor is the place a listing goes on from, opaque to clients: unpadded
-// base64url of a crc32c (4 bytes, big-endian) and the place. The sum covers the
-// listing's tenant, prefix and delimiter too, so that a cursor of another
-// listing, or one cut short, is refused instead of giving a wrong page.
+// A cursor is the position at which a listing resumes. It is opaque to clients: unpadded base64url of a crc32c (4
+// bytes, big-endian) and the position. The checksum also covers the listing's tenant, prefix and delimiter, so a
+// truncated cursor or one from another listing is rejected instead of returning a wrong page.
 
 // EncodeCursor returns the cursor for a position in a listing.
 func EncodeCursor(tenant, prefix, delimiter, place string) string {

@@ -21,8 +21,8 @@ type Caller struct {
 	Check func(now time.Time) error
 }
 
-// MemoryOwner returns the share of memory that the caller's bodies count against. Senders without a key have one beside
-// that of their tenant, so that they cannot stop the tenant's own uploads.
+// MemoryOwner returns the share of memory that the caller's bodies count against. Callers without a key get a share
+// separate from their tenant's, so that they cannot block the tenant's own uploads.
 func (c Caller) MemoryOwner() string {
 	if c.Who == nil || c.Grant != "" {
 		return c.Tenant + " guests" // no tenant has such a name
@@ -45,7 +45,7 @@ type Request interface {
 	// Body returns the body as it was sent. Its errors are *model.Error; io.EOF means that all of it has arrived.
 	Body() io.Reader
 	// Send makes length bytes of content the body of the response, and closes content after them or after an error. It
-	// reads the first piece at once, while an error can still be the response.
+	// reads the first piece immediately, while it can still respond with an error.
 	Send(content io.ReadCloser, length int64) error
 }
 

@@ -12,8 +12,8 @@ const (
 	SmallFileBytes = 16 << 10
 	// PieceBytes is how much content is read, verified and written at a time.
 	PieceBytes = 1 << 20
-	// CrowdedPieceBytes is the same once more than MaxLargePieces responses are streamed at once. Memory must not grow
-	// by a large piece for each slow reader.
+	// CrowdedPieceBytes is the piece size when more than MaxLargePieces responses are streamed concurrently. Memory
+	// must not grow by a large piece for each slow reader.
 	CrowdedPieceBytes = 128 << 10
 	MaxLargePieces    = 64
 )

@@ -24,7 +24,7 @@ type OfMaster[T any] struct {
 	at      time.Time
 }
 
-// Get returns the newest reading of the present term, or nil. On a node that is not the master it returns at once.
+// Get returns the newest reading of the current term, or nil. On a node that is not the master it returns immediately.
 func (m *OfMaster[T]) Get() *T {
 	term := m.Term()
 	if term == 0 {

@@ -63,7 +63,7 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, err
 	}
-	// Name the binary after its unique overlay, because two bugs with the same name may run at once.
+	// Name the binary after its unique overlay, because two bugs with the same name may run concurrently.
 	mutant, err := h.build(ctx, filepath.Base(filepath.Dir(overlay)), bug.Package, overlay)
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
@@ -209,7 +209,7 @@ type testOutput struct {
 	text   string
 }
 
-// killGrace is how long a test binary may go on beyond its timeout.
+// killGrace is how long a test binary may keep running after its timeout.
 const killGrace = time.Minute
 
 // run runs the bug's test in its package directory. A pattern that runs no test is an error, as is a binary that cannot
@@ -262,7 +262,7 @@ func (o testOutput) caught() Caught {
 	if m := failedLine.FindStringSubmatchIndex(o.text); m != nil {
 		reason, rest := o.text[m[2]:m[3]], o.text[m[3]:]
 		if end := reasonEnd.FindStringIndex(rest); end != nil {
-			reason += rest[:end[0]] // an assertion goes on over some lines
+			reason += rest[:end[0]] // an assertion message spans several lines
 		}
 		c.Line = strings.TrimSpace(whiteSpaces.ReplaceAllString(reason, " "))
 		c.Line = c.Line[:min(len(c.Line), mostOfAWhy)]

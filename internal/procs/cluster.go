@@ -30,7 +30,7 @@ type Options struct {
 	// License is the level of the development licence that the cluster is founded with;
 	// empty: enterprise. With "none" it has no licence.
 	License string
-	// Founder has extra flags for the first node.
+	// Founder holds extra flags for the first node, which bootstraps the cluster.
 	Founder []string
 	// Unjoined leaves out --join: the nodes find each other through flags in Args.
 	Unjoined bool
@@ -113,8 +113,7 @@ func StartWaiting(opt Options) (*Cluster, error) {
 	return c, nil
 }
 
-// Start starts n nodes, the first one founding the cluster, and waits until all
-// of them serve and know each other.
+// Start starts n nodes and waits until all of them serve and know each other. The first node bootstraps the cluster.
 func Start(opt Options) (*Cluster, error) {
 	c, err := prepare(opt)
 	if err != nil {
@@ -123,7 +122,7 @@ func Start(opt Options) (*Cluster, error) {
 	for i, n := range c.Nodes {
 		err := n.Start()
 		if err == nil && (i == 0 || i == len(c.Nodes)-1) {
-			// The founder first; the others may come at the same time.
+			// Wait for the bootstrap node first. The others may start concurrently.
 			err = n.WaitReady(c.opt.ReadyWithin)
 		}
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// Unlicensed founds a cluster without a licence.
+// Unlicensed bootstraps a cluster without a licence.
 const Unlicensed = "none"
 
 // IssueLicense lets a binary issue a development licence of a level into a file, for

@@ -19,7 +19,7 @@ type Line struct {
 	bytes     atomic.Int64
 }
 
-// Each direction of a connection has at most 4 MiB under way, like a TCP window.
+// Each direction of a connection has at most 4 MiB in flight, like a TCP window.
 const (
 	lineChunkBytes = 64 << 10
 	lineChunks     = 64

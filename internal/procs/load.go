@@ -15,15 +15,14 @@ import (
 	"time"
 )
 
-// Load is a number of writers, each with paths of its own. A request that meets a
-// broken connection, or a node that says that it is stopping, is repeated on another
-// node under the same Idempotency-Key, as a client library does; any other refusal is
-// a failure.
+// Load is a set of writers that use separate paths. If a connection breaks or a node reports that it is stopping, the
+// request is retried on another node with the same Idempotency-Key, as in a client library. Any other error is a
+// failure.
 type Load struct {
 	cluster *Cluster
 	nodes   []*Node // targets of the requests
 	seed    uint64
-	others  uint64 // loads that were started beside it
+	others  uint64 // number of additional loads started from this one
 	writers []*writer
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
@@ -75,8 +74,8 @@ func StartLoadIn(c *Cluster, n int, seed uint64, prefixes ...string) *Load {
 	return l
 }
 
-// Through starts n more writers, with paths of their own, that ask only these nodes. Versions must be unique across
-// both loads.
+// Through starts n more writers that use separate paths and send requests only to these nodes. Versions must be unique
+// across both loads.
 func (l *Load) Through(nodes []*Node, n int) *Load {
 	l.others++
 	beside := &Load{cluster: l.cluster, nodes: nodes, seed: l.seed + l.others, versions: l.versions}
@@ -106,7 +105,7 @@ func (l *Load) Stop() {
 	l.wg.Wait()
 }
 
-// For lets the load go on for d.
+// For lets the load run for d.
 func (l *Load) For(d time.Duration) { time.Sleep(d) }
 
 // Failures lists the requests that were refused or answered wrongly.

@@ -134,7 +134,7 @@ func (n *Node) Ready() bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// WaitEnd waits until the process ends by itself and returns its exit status.
+// WaitEnd waits for the process to exit and returns its exit status.
 func (n *Node) WaitEnd(within time.Duration) (int, error) {
 	p := n.process.Load()
 	if !p.wait(within) {

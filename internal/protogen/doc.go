@@ -1,6 +1,5 @@
-// Command protogen compiles messages/*.proto into the .pb.go files beside
-// them. It needs nothing but Go: the .proto files are compiled in process, and
-// the plugin is the protoc-gen-go that go.mod names as a tool.
+// Command protogen compiles messages/*.proto into the .pb.go files in the same directory. It needs nothing but Go: the
+// .proto files are compiled in process, and the plugin is the protoc-gen-go that go.mod names as a tool.
 //
 //	go run ./internal/protogen          rewrites messages/*.pb.go (`make proto`)
 //	go run ./internal/protogen -check   changes nothing; status 1 and the names when one is stale

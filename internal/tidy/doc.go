@@ -1,5 +1,5 @@
-// Package tidy is the architecture test: `go test ./internal/tidy` parses every Go file of the module and reports, all
-// at once, each place that breaks a project rule, with file:line and what to do instead.
+// Package tidy is the architecture test: `go test ./internal/tidy` parses every Go file of the module and reports every
+// violation of a project rule in one run, with file:line and what to do instead.
 //
 // It owns the import table of ARCHITECTURE.md (imports.go), the bans that keep rules and actors deterministic
 // (forbidden.go, maporder.go), the limits on size and form (limits.go, form.go), and the rule that references stay

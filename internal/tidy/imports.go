@@ -158,7 +158,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 		return externalImportProblem(f, l, target)
 	}
 	switch {
-	case inner == f.dir: // an external test of its own package
+	case inner == f.dir: // the package's external test
 		return ""
 	case under(inner, "cmd") && !under(f.dir, "cmd"), under(inner, "bench") && !under(f.dir, "bench"):
 		return "nobody imports " + inner + "; it wires or measures, move what is shared below it"

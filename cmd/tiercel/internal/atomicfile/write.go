@@ -9,8 +9,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// Write calls fill with a temporary file of mode 0600 beside target. If fill succeeds, the file becomes target, and
-// both its content and its name are durable. Otherwise it is removed.
+// Write calls fill with a temporary file of mode 0600 in the directory of target. If fill succeeds, the file becomes
+// target, and both its content and its name are durable. Otherwise it is removed.
 func Write(target string, fill func(*os.File) error) error {
 	f, err := os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*.partial")
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 // Limits of the log on disk: 128 MiB of actions and 32 MiB of refusals.
 const (
 	MaxFileBytes = 16 << 20
-	Keep         = 7 // full files of actions beside the one that is written
+	Keep         = 7 // rotated action files to keep, in addition to the current one
 	KeepRefused  = 1 // and of refusals
 )
 

@@ -39,8 +39,8 @@ type row struct {
 	begins, end time.Time // times of the first and last of them
 }
 
-// note counts a refusal, and reports whether it has a line of its own. When the table is full, new kinds are grouped by
-// outcome alone.
+// note counts a refusal, and reports whether to log it on a separate line. When the table is full, new kinds are
+// grouped by outcome alone.
 func (r *refusals) note(a *httpapi.Action) (report bool) {
 	if r.rows == nil {
 		r.rows = map[kind]*row{}

@@ -17,7 +17,7 @@ import (
 // series is a log file with its rotated predecessors. It is safe for concurrent use.
 type series struct {
 	dir, name    string
-	keep         int    // full files beside the one that is written
+	keep         int    // rotated files to keep, in addition to the current one
 	what         string // describes its content in messages
 	log          *slog.Logger
 	maxFileBytes int64

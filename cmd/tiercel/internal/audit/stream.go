@@ -71,7 +71,7 @@ func (s *stream) rewind() error {
 	return s.next()
 }
 
-// older goes on with the next file.
+// older advances to the next older file.
 func (s *stream) older() {
 	if s.at--; s.at < 0 {
 		return

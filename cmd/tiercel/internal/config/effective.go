@@ -32,7 +32,7 @@ func Explain(flags *pflag.FlagSet, environ []string) ([]Effective, error) {
 }
 
 // WithFlagError combines err, from parsing the flags, with all other configuration problems, so that the user sees them
-// at once.
+// together.
 func WithFlagError(err error, flags *pflag.FlagSet, environ []string) error {
 	_, more := Load(flags, environ)
 	var others Problems

@@ -25,7 +25,7 @@ const configFlag = "config"
 // maxFileBytes bounds the YAML file: settings are few and short.
 const maxFileBytes = 1 << 20
 
-// verbVariables belong to the client verbs and may well be set in the same shell.
+// verbVariables are the environment variables of the client commands, which may be set in the same shell.
 var verbVariables = map[string]bool{"server": true, "tenant": true, "output": true, "token": true}
 
 // Problems is everything wrong with a configuration, in a stable order.

@@ -34,7 +34,7 @@ type Server struct {
 	StallTimeout            time.Duration // how long a client may pause within an upload or a download
 	ShutdownDelay           time.Duration // how long the node serves on after it has reported that it is not ready
 	License                 string        // file with a signed licence; empty: none
-	Failover                bool          // allow several voters; used only when founding
+	Failover                bool          // allow several voters; used only when bootstrapping
 
 	LogLevel     slog.Level
 	LogFormat    string   // text, json
@@ -55,12 +55,12 @@ type Access struct {
 	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
 }
 
-// Discovery says how this node finds addresses of others, beside Join.
+// Discovery configures how this node finds the addresses of other nodes, in addition to Join.
 type Discovery struct {
 	Kind    string   // static: by Join alone; etcd, consul
 	Address []string // of the service; none: its default
 	Name    string   // the nodes of one cluster register under it
-	Found   bool     // found a cluster when nobody is registered yet
+	Found   bool     // bootstrap a cluster if no node is registered yet
 }
 
 // Limits of the intervals (docs/design.md "Worker health", "Master election").

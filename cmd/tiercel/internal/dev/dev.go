@@ -84,8 +84,8 @@ func (c *cluster) up(ctx context.Context) (err error) {
 			return err
 		}
 		c.nodes = append(c.nodes, n)
-		// A new cluster needs its founder first. In an existing cluster, no node is ready until a quorum runs, so do
-		// not wait.
+		// In a new cluster, the bootstrap node must be ready first. In an existing cluster, no node is ready until a
+		// quorum runs, so do not wait.
 		if i == 0 && !founded {
 			if err := c.waitReady(ctx, n, readyWithin); err != nil {
 				return err
@@ -176,7 +176,7 @@ func (c *cluster) start(i int) (*node, error) {
 	return n, nil
 }
 
-// follow prints the ready line and says when the process ends.
+// follow prints the ready line and reports when the process exits.
 func (c *cluster) follow(n *node, out io.Reader) {
 	lines := bufio.NewScanner(out)
 	for lines.Scan() {

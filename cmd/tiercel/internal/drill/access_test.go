@@ -43,7 +43,7 @@ type fortress struct {
 	*procs.Cluster
 }
 
-// cli runs a verb; env is NAME=value.
+// cli runs a subcommand. Each element of env has the form NAME=value.
 func (f *fortress) cli(env []string, args ...string) (stdout, stderr string, status int) {
 	f.t.Helper()
 	cmd := exec.Command(build(f.t), args...)

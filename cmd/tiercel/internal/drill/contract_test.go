@@ -93,7 +93,7 @@ var whole = map[string]string{"explainPlacement": "a path, a tier, or both"}
 // right, and why.
 var refused = map[string]int{}
 
-// again are refusals that pass by themselves, beside 503 and 429, and why.
+// again lists the transient error statuses of each operation, other than 503 and 429.
 var again = map[string]int{
 	"promote":      http.StatusConflict, // a follower is a few entries behind now and then
 	"removeWorker": http.StatusConflict, // its copies are not all elsewhere yet
@@ -298,7 +298,7 @@ func (w *contract) worker() []string {
 	return nil
 }
 
-// job starts one that lasts: where three copies lie on three workers, none can be emptied.
+// job starts a drain that cannot finish: with three replicas on three workers, no worker can be emptied.
 func (w *contract) job() []string {
 	w.t.Helper()
 	w.file()

@@ -83,7 +83,7 @@ func TestDiscovery_NodesFindEachOtherThroughEtcdAndDoNotNeedItAfterwards(t *test
 	load := procs.StartLoad(c, 4, uint64(time.Now().UnixNano()))
 	load.For(time.Second)
 
-	// Without etcd the cluster goes on, a restarted node included; a newcomer waits.
+	// Without etcd the cluster keeps working, even if a node restarts. A new node waits.
 	e.kill()
 	load.For(time.Second)
 	victim := c.Nodes[2]

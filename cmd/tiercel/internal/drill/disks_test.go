@@ -21,9 +21,8 @@ import (
 	"tiercel/internal/procs"
 )
 
-// These drills give a node of a cluster of real processes a disk that fills up, hangs or
-// fails. They need root, loop devices and a mount namespace of their own, which
-// `make drill-disks` makes; nothing outside it is touched.
+// These drills run a cluster of real processes in which one node's disk fills up, hangs or fails. They need root, loop
+// devices and a separate mount namespace, which `make drill-disks` creates. They change nothing outside it.
 
 // The requests to a file system that are no part of package syscall, see
 // include/uapi/linux/fs.h and fs/ext4/ext4.h.
@@ -42,7 +41,7 @@ type disk struct {
 	at string
 }
 
-// mounted makes the data directory of node n a file system of its own.
+// mounted mounts a dedicated file system on the data directory of node n.
 func mounted(t *testing.T, dir string, n int, args ...string) *disk {
 	t.Helper()
 	d := &disk{t, filepath.Join(dir, fmt.Sprintf("node-%d", n))}
@@ -104,8 +103,8 @@ func eachRole(t *testing.T, do func(t *testing.T, number int)) {
 	}
 }
 
-// goesOn sees a load go on, as fast as this machine is; no request waits as long as a
-// gateway may keep it, or it would have failed.
+// goesOn asserts that the load makes progress, at any speed. A request that exceeded the gateway's timeout would have
+// failed.
 func goesOn(t *testing.T, load *procs.Load) {
 	t.Helper()
 	before := load.Acknowledged.Load()
@@ -117,7 +116,7 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	eachRole(t, func(t *testing.T, of int) {
 		dir := t.TempDir()
 		d := ext4(t, dir, of)
-		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // all alike: the lead stays where it is
+		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		require.Equal(t, cluster.Nodes[0], masterOf(t, cluster))
 		load := procs.StartLoad(cluster, 8, uint64(time.Now().UnixNano()))
 		load.For(2 * time.Second)
@@ -205,7 +204,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	eachRole(t, func(t *testing.T, of int) {
 		dir := t.TempDir()
 		d := ext4(t, dir, of)
-		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // all alike: the lead stays where it is
+		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		// Of tier 3, what was not synced yet is lost with the disk's buffers.
 		load := procs.StartLoadIn(cluster, 8, uint64(time.Now().UnixNano()), "/models", "/sessions")
 		load.For(2 * time.Second)

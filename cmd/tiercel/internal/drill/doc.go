@@ -1,3 +1,3 @@
-// Package drill holds the tests that need real processes: it builds the binary,
-// runs it, kills it, and looks at what is left. It has no code of its own.
+// Package drill holds the tests that need real processes: they build the binary, run it, kill it, and check the
+// resulting state. The package contains only tests.
 package drill

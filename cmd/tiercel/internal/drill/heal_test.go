@@ -62,7 +62,7 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	assert.Equal(t, before, h.copied(id), "nothing is copied because it returned: %+v", h.jobs(""))
 	h.readAll(h.via, nil)
 
-	// An empty worker: a rebalance under a limit, while reads and writes go on.
+	// Add an empty worker and run a rate-limited rebalance while reads and writes continue.
 	late, err := h.c.Add()
 	require.NoError(t, err)
 	require.NoError(t, late.WaitReady(procs.Timeout))

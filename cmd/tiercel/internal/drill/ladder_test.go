@@ -25,7 +25,7 @@ type ladder struct {
 // west are the nodes that stand in another datacenter, hard those with a hard disk.
 var west, hard = map[int]bool{5: true}, map[int]bool{2: true, 3: true}
 
-// stranger is the node that comes with a licence of its own to a cluster that is full.
+// stranger is the node that brings a separate licence when it tries to join a full cluster.
 const stranger = 7
 
 func newLadder(t *testing.T) *ladder {
@@ -171,7 +171,7 @@ func (l *ladder) workerIDs() (ids []string) {
 	return ids
 }
 
-// followers waits for so many healthy workers beside the master.
+// followers waits until n workers other than the master are healthy.
 func (l *ladder) followers(n int) (ids []string) {
 	l.t.Helper()
 	require.True(l.t, procs.Until(procs.Timeout, func() bool {

@@ -155,7 +155,7 @@ func (l *ladder) noFailover(other *procs.Node) {
 	require.NoError(l.t, l.c.Nodes[0].WaitReady(procs.Timeout))
 }
 
-// failsOver kills the master of so many nodes: writes go on, and it comes back.
+// failsOver kills the master of a cluster of the given size, and checks that writes continue and the node rejoins.
 func (l *ladder) failsOver(other *procs.Node, nodes int) {
 	l.t.Helper()
 	master := masterOf(l.t, l.c)

@@ -141,8 +141,7 @@ func (l *ladder) moved(n *procs.Node) {
 	assert.NotContains(l.t, statusWithMaster(l.t, l.c.Nodes[0]), "started with --dc")
 }
 
-// repairs kills a worker for good that holds a file: others get its copy, whatever has
-// become of the licence.
+// repairs permanently kills a worker that holds a file. The file must be re-replicated regardless of the licence state.
 func (l *ladder) repairs(path string) {
 	l.t.Helper()
 	nodes, master := l.workers(), masterOf(l.t, l.c)

@@ -18,7 +18,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// site is one end of the link "dr", with an authority and tokens of its own.
+// site is one end of the link "dr". Each site has a separate certificate authority and separate tokens.
 type site struct {
 	*fortress
 	conn *goclient.Client // of an admin, for the tenant acme
@@ -43,13 +43,13 @@ func newSite(t *testing.T, args ...string) *site {
 	return &site{f, conn}
 }
 
-// try runs a verb of 'tiercel link' on the link.
+// try runs a subcommand of 'tiercel link' on the link.
 func (s *site) try(verb string, args ...string) (output string, status int) {
 	out, errs, status := s.cli(s.as(s.admin, s.Nodes[0]), append([]string{"link", verb, "dr", "-q"}, args...)...)
 	return out + errs, status
 }
 
-// link runs a verb until it succeeds: on a slow machine a link may look disconnected for a moment.
+// link retries a subcommand until it succeeds: on a slow machine a link may briefly appear disconnected.
 func (s *site) link(verb string, args ...string) (output string) {
 	s.t.Helper()
 	ok := procs.Until(procs.Timeout, func() bool {

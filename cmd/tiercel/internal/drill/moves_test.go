@@ -56,7 +56,7 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 	}
 }
 
-// statusWithMaster returns the output of 'tiercel status'. It waits out an election, during which the verb fails.
+// statusWithMaster returns the output of 'tiercel status'. It waits out an election, during which the command fails.
 func statusWithMaster(t *testing.T, n *procs.Node) string {
 	t.Helper()
 	var out []byte

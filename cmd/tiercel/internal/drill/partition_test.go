@@ -17,13 +17,12 @@ import (
 	"tiercel/internal/procs"
 )
 
-// These drills cut the network between real processes with a packet filter. They
-// need root, iptables and a network namespace of their own, `make drill-partitions`
-// makes one; nothing outside it is touched.
+// These drills partition the network between real processes with a packet filter. They need root, iptables and a
+// separate network namespace, which `make drill-partitions` creates. They change nothing outside it.
 
 const firstUID = 21000
 
-// partitionable starts a cluster of which each node is a user of its own.
+// partitionable starts a cluster in which each node runs as a different user.
 func partitionable(t *testing.T, n int) *procs.Cluster {
 	t.Helper()
 	rules(t, "-F OUTPUT")
@@ -58,14 +57,13 @@ func cutFrom(t *testing.T, from, to *procs.Node) {
 	_, port, err := net.SplitHostPort(to.RPC)
 	require.NoError(t, err)
 	rules(t, fmt.Sprintf("-A OUTPUT -p tcp --dport %s -m owner --uid-owner %d -j DROP", port, from.UID()))
-	// What a node had still to send over a connection that it has closed is nobody's any
-	// more, and the kernel goes on trying: it would be a hole in the cut.
+	// Unsent data on a closed connection has no owner, and the kernel keeps retransmitting it. It would leak through
+	// the partition.
 	rules(t, fmt.Sprintf("-A OUTPUT -p tcp --dport %s -m owner ! --socket-exists -j DROP", port))
 }
 
-// cutOff lets writers go on through both sides for a while, once they are cut off from
-// each other. Through the side without a quorum nothing that is sent from now on may be
-// acknowledged; what was sent before may, late, for it may have been done before.
+// cutOff runs writers against both sides of a partition for a while. The side without a quorum must not acknowledge any
+// new request. It may still acknowledge earlier requests, which may have been committed before the partition.
 func cutOff(t *testing.T, c *procs.Cluster, load *procs.Load, waits, goesOn []*procs.Node) (took time.Duration) {
 	t.Helper()
 	waiting, going := load.Through(waits, 4), load.Through(goesOn, 4)

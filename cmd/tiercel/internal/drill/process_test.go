@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	hideFullDisk()
 	status := m.Run()
 	if binary != "" {
-		_ = os.RemoveAll(filepath.Dir(binary)) // it lies in the system's temporary directory
+		_ = os.RemoveAll(filepath.Dir(binary)) // it is in the system's temporary directory
 	}
 	os.Exit(status)
 }

@@ -44,8 +44,8 @@ type quotaRace struct {
 	odd     []string
 }
 
-// write runs one writer until it was refused a few times: files of its own, each under
-// an Idempotency-Key, repeated on any node until it is answered for good.
+// write runs one writer until a few of its writes have been rejected. The writer uses separate paths, and retries each
+// request on any node with the same Idempotency-Key until it gets a final response.
 func (q *quotaRace) write(ctx context.Context, number int) {
 	random := rand.New(rand.NewPCG(uint64(number), 5))
 	client := &http.Client{Timeout: time.Minute}
@@ -187,8 +187,8 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 	ctx, cancel := context.WithTimeout(t.Context(), 3*procs.Timeout)
 	defer cancel()
 	watching, rest := context.WithCancel(ctx)
-	// About 600 files fit. So many are stored before the first kill and before the second, at
-	// most, but for those under way.
+	// About 600 files fit. These are the limits on files stored before the first and the second kill, not counting
+	// writes in flight.
 	most := []int{250, 420, math.MaxInt}
 	var phase atomic.Int64
 	stored := func() int { return races[0].storedNow() + races[1].storedNow() }

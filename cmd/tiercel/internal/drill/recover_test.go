@@ -184,8 +184,8 @@ func requireSameCount(t *testing.T, report string, n *procs.Node) {
 	require.Equal(t, made[1], found[1], "the same words and numbers")
 }
 
-// requireWorkerAdvice starts an old voter, which holds the log of a life that is over,
-// beside the recovered cluster: it ends, and says what to do.
+// requireWorkerAdvice starts an old voter, whose log predates the recovery, while the recovered cluster runs. The voter
+// must exit and tell the operator what to do.
 func requireWorkerAdvice(t *testing.T, c *procs.Cluster, old, recovered *procs.Node) {
 	t.Helper()
 	old.Join = recovered
@@ -201,7 +201,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	c := cluster(t, 3)
 	change(t, c.Nodes[0], "first")
 	want := contents(t, c.Nodes[1])
-	load := procs.StartLoad(c, 2, uint64(time.Now().UnixNano())) // it is taken while writes go on
+	load := procs.StartLoad(c, 2, uint64(time.Now().UnixNano())) // writes continue while it is taken
 	file := filepath.Join(t.TempDir(), "catalog.backup")
 	out, err := runVerb(t, "backup", "--server", "http://"+c.Nodes[1].HTTP, file)
 	require.NoError(t, err, out)

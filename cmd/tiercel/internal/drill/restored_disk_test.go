@@ -78,8 +78,8 @@ func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing
 	require.NoError(t, load.Verify())
 }
 
-// Two machines are gone and one of them comes back with an old disk: with the third, which was away, it makes a
-// cluster that knows nothing of the newest changes. Then the other one comes back, too.
+// Two machines fail, and one of them returns with an old disk. Together with the third, which was offline, it forms a
+// cluster that lacks the newest changes. Then the other machine returns too.
 func TestRestoredDisk_ChangesThatTheClusterHasForgottenAreMadeAgain(t *testing.T) {
 	c := cluster(t, 3)
 	require.NoError(t, c.WaitFormed(procs.Timeout))

@@ -51,7 +51,7 @@ func TestS3_TheLongestKeysAreFilesLikeOthers(t *testing.T) {
 	assert.ErrorContains(t, put(key+"x", ""), "KeyTooLongError")
 	assert.ErrorContains(t, put(key+"/", ""), "KeyTooLongError")
 
-	// The file of a directory has no key of its own.
+	// The file that represents a directory has no separate key.
 	require.NoError(t, put("d/", ""))
 	assert.ErrorContains(t, put("d/.s3-directory", "x"), "are reserved")
 	_, err = c.GetObject(ctx, &s3.GetObjectInput{Bucket: &bucket, Key: new("d/.s3-directory")})

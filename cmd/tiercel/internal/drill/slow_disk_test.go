@@ -14,7 +14,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// slowly lets the load go on for a while in which the disk answers only every now and then.
+// slowly runs the load for the given span, during which the disk responds only intermittently.
 func (d *disk) slowly(load *procs.Load, span time.Duration) {
 	for began := time.Now(); time.Since(began) < span; {
 		d.hangs(func() { load.For(250 * time.Millisecond) })

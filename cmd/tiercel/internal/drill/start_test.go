@@ -83,7 +83,7 @@ func TestStart_RefusesADirectoryThatItCannotTrustAndSaysWhatToDo(t *testing.T) {
 			for _, n := range names {
 				require.NoError(t, os.Remove(n))
 			}
-			// Only a node that has taken a snapshot of its own can tell.
+			// Only a node that has taken a snapshot itself can detect this.
 			require.NoError(t, os.Link(filepath.Join(dir, "snapshots", filepath.Base(glob(t, dir, "snapshots/*.snap"))),
 				filepath.Join(dir, "snapshots", "00000000000000000099.snap")))
 		}, []string{"log/", "corrupt"}},

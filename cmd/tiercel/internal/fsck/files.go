@@ -37,7 +37,7 @@ func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 func (c *check) checkFiles() {
 	queue := make(chan oneFile, 16*c.o.Jobs)
 	var workers sync.WaitGroup
-	var catalogInUse sync.Mutex // manifests are looked up while the walk goes on
+	var catalogInUse sync.Mutex // manifests are looked up concurrently with the walk
 	for range c.o.Jobs {
 		workers.Go(func() {
 			r := reader{c: c, catalog: &catalogInUse}

@@ -111,8 +111,8 @@ func (c *check) holdsReplica(row *messages.VolumeRow) bool {
 	return false
 }
 
-// scanVolumes checks the records that no file refers to, including uploads under way. Damage there affects no file, but
-// indicates a bad disk.
+// scanVolumes checks the records that no file refers to, including uploads in progress. Damage there affects no file,
+// but indicates a bad disk.
 func (c *check) scanVolumes() {
 	if c.o.Quick {
 		return

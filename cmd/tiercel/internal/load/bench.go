@@ -45,7 +45,7 @@ type Options struct {
 	Requests    int64         // of each workload; zero: until Duration
 	Files       int64         // stored beforehand; for Delete, Requests overrides it
 	Tier        model.Tier
-	// Grace is how long requests under way may go on after an interruption.
+	// Grace is how long requests in flight may continue after an interruption.
 	Grace time.Duration
 	// Note, if not nil, receives progress messages.
 	Note func(string)

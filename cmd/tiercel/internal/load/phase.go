@@ -38,7 +38,7 @@ type outcome struct {
 	fatal   error // an error that further requests would get, too
 }
 
-// connection is one client with one request under way. One goroutine calls all its methods; retried is called through
+// connection is one client with one request in flight. One goroutine calls all its methods; retried is called through
 // the client.
 type connection struct {
 	bench  *bench

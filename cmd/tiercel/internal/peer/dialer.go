@@ -15,7 +15,7 @@ import (
 const (
 	// maxEndpoints bounds the endpoints that are remembered: twice what all links can have.
 	maxEndpoints = 2048
-	// bulkCalls bounds the calls with much content that one link has under way.
+	// bulkCalls limits the number of calls with large payloads that one link has in flight.
 	bulkCalls = 16
 	// overloadedRounds is how often a call tries all endpoints while they are overloaded, a second apart.
 	overloadedRounds = 3

@@ -46,7 +46,7 @@ func fileSystemUnder(m machine, dir string) string {
 // mount is one line of /proc/self/mountinfo.
 type mount struct{ device, root, point, kind, source string }
 
-// mountUnder finds the mount that a directory lies on.
+// mountUnder finds the mount that contains dir.
 func mountUnder(mountinfo, dir string) (best mount, ok bool) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	for line := range strings.Lines(mountinfo) {
@@ -78,14 +78,14 @@ func (m mount) space(boot, dir string, bytes, device uint64) string {
 	switch {
 	case slices.Contains(network, m.kind):
 		return m.kind + " " + m.source
-	case m.kind == "btrfs": // each subvolume has a device number of its own
+	case m.kind == "btrfs": // each subvolume has a separate device number
 		return boot + " " + m.source
 	case m.kind == "zfs": // the datasets of a pool share its space
 		pool, _, _ := strings.Cut(m.source, "/")
 		return boot + " zfs " + pool
 	case m.kind == "overlay":
-		// The root of a container has a device number of its own. Those of one host lie on the
-		// disk of its container runtime, whose size they all show.
+		// The root of each container has a separate device number. On one host, all roots are stored on the container
+		// runtime's disk and report its size.
 		return fmt.Sprintf("%s overlay %d", boot, bytes)
 	case bytes < device/2:
 		// A project quota: the directory is offered only a part of the file system.

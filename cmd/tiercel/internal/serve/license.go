@@ -21,7 +21,7 @@ type licence struct {
 	text string // of --license, verified; empty: none
 }
 
-// readLicense reads and verifies --license before anything starts, so that an invalid file is reported at once. An
+// readLicense reads and verifies --license before anything starts, so that an invalid file is reported immediately. An
 // expired licence is accepted, because the node must still serve its data.
 func readLicense(file string) (licence, error) {
 	keys, err := signed.KeysOf(version.LicenseKey)

@@ -11,7 +11,7 @@ import (
 
 // memory holds a node's memory limits, in bytes.
 type memory struct {
-	limit   int64 // of the Go heap and everything beside it; math.MaxInt64: none
+	limit   int64 // for the Go heap and all other memory; math.MaxInt64 means no limit
 	bodies  int64 // file content on its way to disk or waiting for a master
 	batches int64 // batches that are being decoded or answered
 	floor   int64 // ballast for the garbage collector (see Run)

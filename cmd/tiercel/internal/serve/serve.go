@@ -34,7 +34,7 @@ import (
 // one part of a large body. While there is no master writes wait up to this long.
 const stepTimeout = 30 * time.Second
 
-// shutdownTimeout bounds how long requests under way may still take at the end.
+// shutdownTimeout limits how long a shutdown waits for requests in flight.
 const shutdownTimeout = 15 * time.Second
 
 // Run serves until ctx ends, then stops cleanly and returns nil. It prints the

@@ -9,10 +9,11 @@ import (
 	"tiercel/messages"
 )
 
-// handOverTimeout bounds the transfer of the lead. After it, the other voters elect a master as after a crash.
+// handOverTimeout limits the duration of a leadership transfer. After it, the other voters elect a master as after a
+// crash.
 const handOverTimeout = 5 * time.Second
 
-// withdraw prepares a clean stop: the node reports that it is not ready, hands the lead over, and serves on until
+// withdraw prepares a clean stop: the node reports that it is not ready, transfers leadership, and keeps serving until
 // --shutdown-delay has passed.
 func (s *serving) withdraw() {
 	s.http.BeginShutdown()
@@ -20,11 +21,11 @@ func (s *serving) withdraw() {
 	s.handOver()
 	if s.cfg.ShutdownDelay > 0 {
 		<-delay
-		s.handOver() // the lead may have come to this node meanwhile
+		s.handOver() // this node may have become the leader in the meantime
 	}
 }
 
-// handOver transfers the lead to the best candidate, if this node has it, and waits until that one leads.
+// handOver transfers leadership to the best candidate if this node is the leader, and waits for the transfer to finish.
 func (s *serving) handOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()

@@ -8,8 +8,8 @@
 //	    expires: 2027-01-01T00:00:00Z   # or a day, or left out
 //	    sha256: 9f86d081…        # of the secret; made by 'tiercel token create'
 //
-// A file is loaded completely or not at all, and all its problems are reported at once. A world-writable file is
-// refused. If a reload fails, the old tokens stay in use.
+// A file is loaded completely or not at all, and all its problems are reported together. A world-writable file is
+// rejected. If a reload fails, the old tokens stay in use.
 //
 // Read first: file.go, edit.go (changes by 'tiercel token'), live.go. cluster/access defines tokens.
 package tokens

@@ -166,8 +166,8 @@ func replace(path string, text []byte, mode os.FileMode) error {
 	})
 }
 
-// keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user
-// could not read the file after root has edited it, and would go on accepting a revoked token.
+// keepOwner gives f the owner and group of the file that it replaces. Otherwise a node that runs as its own user could
+// not read the file after root has edited it, and would continue to accept a revoked token.
 func keepOwner(f *os.File, replaced string) error {
 	var old unix.Stat_t
 	switch err := unix.Stat(replaced, &old); {

@@ -53,7 +53,7 @@ func (s *clashes) check(ctx context.Context, target string) error {
 	return err
 }
 
-// holds reports whether files are stored below target, which lies in the directory d.
+// holds reports whether files are stored below target, which is in the directory d.
 func (s *clashes) holds(ctx context.Context, d *remoteDirectory, target string) (bool, error) {
 	if d.checks.Add(1) > listAfterChecks {
 		dir, _ := path.Split(target)

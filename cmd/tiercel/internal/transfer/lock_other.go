@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// lockFile cannot lock here, so that every run uses a file of its own.
+// lockFile cannot lock on this platform, so every run uses a separate file.
 func lockFile(*os.File) (bool, error) { return false, nil }
 
 func waitForLock(*os.File) error { return nil }

@@ -19,7 +19,7 @@ import (
 const (
 	pipeWindow  = 16 << 20
 	pipeReserve = 4 << 20
-	pipeStep    = 8 << 20 // sent bytes that are discarded at once
+	pipeStep    = 8 << 20 // sent bytes are discarded in steps of this size
 	pipeQuiet   = 10 * time.Second
 	pipeRate    = 2 << 10 // lowest average rate during a pause, in bytes a second
 )
@@ -188,8 +188,8 @@ func readHead(ctx context.Context, r io.Reader, limit int64) ([]byte, error) {
 	return unlessEnded(ctx, func() ([]byte, error) { return io.ReadAll(io.LimitReader(r, limit)) })
 }
 
-// unlessEnded returns what do returns, or the error of ctx if that ends first. A system call that waits
-// cannot be ended, so do may go on until the process ends.
+// unlessEnded returns the result of do, or the error of ctx if ctx is done first. A blocked system call cannot be
+// canceled, so do may keep running until the process exits.
 func unlessEnded[T any](ctx context.Context, do func() (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -82,8 +82,8 @@ func isDirectory(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// into returns the path at which a file arrives that has a name of its own: below dst if
-// that is a directory, as cp does it.
+// into returns the destination path for a file with the given name. As with cp, the path is below dst if dst is a
+// directory.
 func (t *tally) into(ctx context.Context, c *tiercel.Client, dst, name string) (string, error) {
 	if strings.HasSuffix(dst, "/") || name == "" {
 		return dst, nil
@@ -196,7 +196,7 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 }
 
 // needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: an older server has no such
-// uploads, parts need quota beside the file that they replace, and an upload has less room for metadata.
+// uploads, parts need quota in addition to the file that they replace, and an upload has less room for metadata.
 func needsOnePut(err error) bool {
 	code := model.CodeOf(err)
 	return code == model.CodeNotFound || code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument

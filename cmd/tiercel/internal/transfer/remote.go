@@ -103,8 +103,8 @@ type RelocateOptions struct {
 	Copy      bool // leave the source
 }
 
-// Relocate moves or copies on the server, by the same rule of names as Put and
-// Get. Recursively each file is one step of its own. The error is ErrUsage.
+// Relocate moves or copies files on the server, with the same naming rules as Put and Get. A recursive operation
+// handles each file in a separate step. The error is ErrUsage.
 func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o RelocateOptions) (Summary, error) {
 	if err := errors.Join(checkRemote(from, model.CheckStoredPath), checkRemote(to, model.CheckPath)); err != nil {
 		return Summary{}, err

@@ -43,8 +43,8 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 	return nil, nil
 }
 
-// versionsOfFile yields the versions of exactly one path. If the path names a directory with a rule of its own, it does
-// not matter whether the directory above can be read at that moment.
+// versionsOfFile yields the versions of exactly one path. If the path is a directory with a separate versioning rule, a
+// conflict from reading the parent directory at that time is ignored.
 func versionsOfFile(
 	ctx context.Context, c *tiercel.Client, path string, at api.Timestamp,
 ) iter.Seq2[api.FileVersion, error] {

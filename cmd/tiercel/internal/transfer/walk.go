@@ -27,7 +27,7 @@ type local struct {
 	stream   bool // a pipe or device: read to its end, once
 }
 
-// walker finds the regular files below sources. Read errors are recorded in the tally, and the walk goes on.
+// walker finds the regular files below sources. Read errors are recorded in the tally, and the walk continues.
 type walker struct {
 	follow bool
 	tally  *tally
@@ -118,8 +118,7 @@ func (w *walker) entry(name, target string, kind fs.FileMode, above []fs.FileInf
 	return true
 }
 
-// plain takes the name and the system call out of a file error: the name is
-// shown beside it anyway.
+// plain strips the file name and the system call from a file error, because the name is printed separately.
 func plain(err error) error {
 	var pathErr *fs.PathError
 	var linkErr *os.LinkError
