@@ -13,11 +13,11 @@ type clientAccess struct{ token, authority, cert, key string }
 
 func (r *clientAccess) addTo(flags *pflag.FlagSet) {
 	flags.StringVar(&r.token, "token", "",
-		"bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other users of the machine do not see")
+		"bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other local users cannot see")
 	flags.StringVar(&r.authority, "tls-ca", "",
-		"`FILE` with the authority of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
+		"`FILE` with the CA of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
 	flags.StringVar(&r.cert, "tls-cert", "",
-		"`FILE` with a certificate to show to a server that asks for one, PEM; also TIERCEL_TLS_CERT")
+		"`FILE` with a client certificate, for servers that require one, PEM; also TIERCEL_TLS_CERT")
 	flags.StringVar(&r.key, "tls-key", "", "`FILE` with the key of --tls-cert, PEM; also TIERCEL_TLS_KEY")
 }
 

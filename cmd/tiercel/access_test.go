@@ -86,7 +86,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	assert.Equal(t, exitFailed, c.run("token", "list", "--file", file+".gone").status)
 }
 
-// It is let in as before, and whoever makes or lists it is told how far that goes.
+// It is still accepted, and the commands that create or list it explain its rights.
 func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 	c := newCLI(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
@@ -110,8 +110,8 @@ func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 		o = c.run(append([]string{"token", "create", "--file", file, "--name", name}, bound...)...)
 		assert.NotContains(t, o.stderr, "note:", name)
 	}
-	for _, verb := range [][]string{{"token"}, {"token", "create"}} {
-		assert.Contains(t, c.must(append(verb, "--help")...), "read-write", verb)
+	for _, args := range [][]string{{"token"}, {"token", "create"}} {
+		assert.Contains(t, c.must(append(args, "--help")...), "read-write", args)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestCerts_MakesAnAuthorityAndNodesAndOverwritesNothing(t *testing.T) {
 	assert.NotEqual(t, before["n-1.key"], string(now))
 }
 
-func TestVerbs_SendTheTokenAndTheFlagWinsOverTheEnvironment(t *testing.T) {
+func TestCommands_SendTheTokenAndTheFlagWinsOverTheEnvironment(t *testing.T) {
 	var sent []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		sent = append(sent, r.Header.Get("Authorization"))

@@ -14,15 +14,15 @@ import (
 
 // acted records an offline command in the audit log of a stopped node. The user is not known. A failure to write is
 // only a warning, because the command has already run.
-func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed error) {
+func (a *app) acted(dir string, node model.NodeID, subcommand, detail string, failed error) {
 	outcome := httpapi.Done
 	if failed != nil {
 		outcome, detail = string(model.CodeOf(failed)), detail+"; "+failed.Error()
 	}
 	log := audit.Open(dir, string(node), slog.New(slog.DiscardHandler))
-	log.Write(httpapi.Action{At: time.Now(), Route: verb, Outcome: outcome, Detail: detail})
+	log.Write(httpapi.Action{At: time.Now(), Route: subcommand, Outcome: outcome, Detail: detail})
 	for _, warning := range log.Warnings() {
-		a.printError(fmt.Sprintf("warning: what %s did to %s is not in its audit log: %s", verb, dir, warning))
+		a.printError(fmt.Sprintf("warning: what %s did to %s is not in its audit log: %s", subcommand, dir, warning))
 	}
 	if err := log.Close(); err != nil {
 		a.printError(fmt.Sprintf("warning: the audit log of %s: %s", dir, err))
@@ -30,7 +30,7 @@ func (a *app) acted(dir string, node model.NodeID, verb, detail string, failed e
 }
 
 // actedOn calls acted for each directory that a recovery changed, even if the recovery then failed.
-func (a *app) actedOn(r *recovery.Report, verb string, failed error) {
+func (a *app) actedOn(r *recovery.Report, subcommand string, failed error) {
 	for _, d := range r.Dirs {
 		if !r.Done && d.Aside == "" {
 			continue // nothing here was changed
@@ -48,6 +48,6 @@ func (a *app) actedOn(r *recovery.Report, verb string, failed error) {
 		if d.Aside != "" {
 			said = append(said, "its old log is in "+d.Aside)
 		}
-		a.acted(d.Name, d.Node, verb, strings.Join(said, "; "), failed)
+		a.acted(d.Name, d.Node, subcommand, strings.Join(said, "; "), failed)
 	}
 }

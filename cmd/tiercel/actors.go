@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) actorsCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "actors",
 		Short: "Show the supervised actors of each node",
 		Long: `Prints the running actors of each reachable node as a tree. RESTARTS counts the failures

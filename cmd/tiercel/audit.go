@@ -15,7 +15,7 @@ import (
 	"tiercel/httpapi"
 )
 
-// auditIs describes the audit log in the help of several verbs.
+// auditIs describes the audit log in the help of several commands.
 const auditIs = `Each node keeps an audit log, one JSON object a line, in audit/ of its --data-dir;
 'tiercel audit' shows it:
 
@@ -26,11 +26,12 @@ const auditIs = `Each node keeps an audit log, one JSON object a line, in audit/
                (401), wrong role (403), another tenant's files (404). Repeats from one
                address are summed into one line a minute
 
-No token is ever written down. A full file of 16 MiB becomes audit.log.1 (up to .7) or
-refused.log.1; the oldest files are deleted, so there are 160 MiB at most. An action's line
-is on disk before its answer is sent (of a backup: when its stream ends). If the line cannot
-be written, for example on a full disk, the action is still carried out. Its line goes to
-the node's own log on standard error, and 'tiercel status' warns until lines can be written.`
+Tokens are never logged. At 16 MiB a file is rotated to audit.log.1 (up to .7) or
+refused.log.1; the oldest files are deleted, so the logs use at most 160 MiB. An action's
+line is on disk before its response is sent (for a backup, when its stream ends). If the
+line cannot be written, for example on a full disk, the action is still carried out. Its
+line goes to the node's own log on standard error, and 'tiercel status' warns until lines
+can be written.`
 
 func (a *app) auditCommand() *command {
 	var (
@@ -77,7 +78,7 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
 		"`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
-	flags.StringVar(&since, "since", "", "only from `WHEN` on: how long ago such as 1h or 7d, a time, or a day")
+	flags.StringVar(&since, "since", "", "only entries since `WHEN`: an age such as 1h or 7d, a time, or a day")
 	flags.StringVar(&o.filter.Action, "action", "",
 		"only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
 	flags.StringVar(&o.filter.Outcome, "outcome", "",

@@ -130,15 +130,15 @@ func TestAudit_JSONIsOneObjectAndSeveralNodesAreTold(t *testing.T) {
 func TestAudit_WhatItIsIsSaidWhereOperatorsLook(t *testing.T) {
 	c := newCLI(t)
 	const mib = 1 << 20
-	for _, verb := range []string{"server", "token", "audit"} {
-		help := c.must(verb, "--help")
+	for _, subcommand := range []string{"server", "token", "audit"} {
+		help := c.must(subcommand, "--help")
 		for _, say := range []string{
 			"audit/", "audit.log", "refused.log", "one JSON object a line", "Each node", "'tiercel audit'", "(401)",
 			"(403)", "added, revoked or changed", "full disk",
-			fmt.Sprintf("full file of %d MiB becomes audit.log.1 (up to .%d)", audit.MaxFileBytes/mib, audit.Keep),
-			fmt.Sprintf("%d MiB at most", (audit.Keep+1+audit.KeepRefused+1)*audit.MaxFileBytes/mib),
+			fmt.Sprintf("At %d MiB a file is rotated to audit.log.1 (up to .%d)", audit.MaxFileBytes/mib, audit.Keep),
+			fmt.Sprintf("at most %d MiB", (audit.Keep+1+audit.KeepRefused+1)*audit.MaxFileBytes/mib),
 		} {
-			assert.Contains(t, help, say, verb)
+			assert.Contains(t, help, say, subcommand)
 		}
 		for _, line := range strings.Split(auditIs, "\n") {
 			assert.LessOrEqual(t, len(line), 100, line)

@@ -16,20 +16,20 @@ import (
 )
 
 func (a *app) backupCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "backup FILE",
-		Short: "Write the catalog as it is now to a file",
-		Long: `Writes the whole catalog at one point in time to FILE, while writes go on: names, versions,
-settings, and where the content of each file is. The content itself is not included; it
-stays in the volumes of the workers. The file is verified before it gets its name, and FILE
-is replaced only then.
+		Short: "Back up the catalog to a file",
+		Long: `Writes the whole catalog at one point in time to FILE, without blocking writes: names,
+versions, settings, and the location of each file's content. The content itself is not
+included; it stays in the volumes of the workers. The file is verified before it gets its
+name, and FILE is replaced only then.
 
 The workers keep the content of the backup for the time in the setting backup.keep_seconds,
 even if its files are deleted. After that, a restore may find content missing.
 
-'tiercel restore' makes a new cluster from the backup, which the workers of the old one join
-with their volumes; 'tiercel recover --catalog FILE' does that in a node's own directory.
-Only 'tiercel recover' also finds later changes, by reading the commit journal.`,
+'tiercel restore' creates a new cluster from the backup, which the workers of the old one
+join with their volumes; 'tiercel recover --catalog FILE' does that in a node's own
+directory. Only 'tiercel recover' also finds later changes, by reading the commit journal.`,
 		Example: `  tiercel backup /backups/catalog-2026-12-31
   tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
 		Args: wantArgs(1, 1, "one FILE"),
@@ -57,7 +57,7 @@ Only 'tiercel recover' also finds later changes, by reading the commit journal.`
 }
 
 func (a *app) listBackupsCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:     "ls",
 		Aliases: []string{"list"}, // which would otherwise be taken for a FILE
 		Short:   "List the backups that are still restorable",
@@ -86,7 +86,7 @@ they pin. To write a backup to a file named ls, give ./ls.`,
 }
 
 func (a *app) releaseBackupCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "release ID",
 		Short: "Free the space that a backup pins",
 		Long: `Lets compaction free the content that only this backup needs. A restore from it may then find

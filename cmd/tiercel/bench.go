@@ -21,7 +21,7 @@ const (
 	// benchPrefix is the default directory. It belongs to tier 3.
 	benchPrefix   = "/tmp/bench/"
 	benchDuration = 10 * time.Second
-	// benchGrace is how long requests under way may go on after Ctrl-C.
+	// benchGrace is how long in-flight requests may continue after Ctrl-C.
 	benchGrace = time.Second
 	// Limits for the default of --files: enough files to spread the reads, few enough to be stored quickly.
 	benchFiles, fewestBenchFiles = 10_000, 4
@@ -49,8 +49,8 @@ func (a *app) benchCommand() *command {
 reads for each write) and delete; without WORKLOAD, all of them. Each lasts --duration, or
 --requests. The files for get, mixed and delete are stored first and not measured.
 
-Each connection sends its next request when the last one was answered. A request counts when
-its answer was right; every read is compared with the checksum of what was written.
+Each connection sends its next request after the previous response. A request counts only if
+its response is correct; every read is compared with the checksum of what was written.
 Temporary refusals (429, 503) are retried after Retry-After and counted by code; the wait is
 part of the latency. Latency includes the network. On the server's own machine, this client
 competes with it for processor time.
@@ -82,7 +82,7 @@ given. Ctrl-C stops the load, prints the results so far and removes the director
 	r.addTo(flags)
 	aboutFiles(flags)
 	flags.StringVar(&f.size, "size", "4KiB", "`SIZE` of each file, such as 4KiB or 8MiB")
-	flags.IntVar(&f.connections, "connections", 16, "connections, each with one request under way, `N` from 1 to 1024")
+	flags.IntVar(&f.connections, "connections", 16, "connections, each with one request in flight, `N` from 1 to 1024")
 	flags.DurationVar(&f.duration, "duration", benchDuration, "how long each workload lasts")
 	flags.Int64Var(&f.requests, "requests", 0,
 		"`N` requests in each workload, however long they take, instead of --duration")
@@ -91,7 +91,7 @@ given. Ctrl-C stops the load, prints the results so far and removes the director
 	flags.StringVar(&f.tier, "tier", "",
 		"`TIER` of the files: 1 critical, 2 important, 3 rebuildable (default: by path)")
 	flags.StringVar(&f.prefix, "prefix", benchPrefix, "`DIR` in which a new directory is made for the files")
-	flags.BoolVar(&f.keep, "keep", false, "leave the files where they are")
+	flags.BoolVar(&f.keep, "keep", false, "do not delete the files at the end")
 	return cmd
 }
 

@@ -11,7 +11,7 @@ import (
 	"tiercel/cmd/tiercel/internal/load"
 )
 
-// printBench prints the results, and failures on standard error, like those of other verbs.
+// printBench prints the results, and failures on standard error, like those of other commands.
 func (a *app) printBench(r *remote, server string, kept bool, report *load.Report) error {
 	if r.output == "json" {
 		return a.printJSON(struct {

@@ -16,20 +16,20 @@ const defaultCertsDir = "./tiercel-certs"
 func (a *app) certsCommand() *command {
 	cmd := &command{
 		Use:   "certs",
-		Short: "Make the TLS certificates for a cluster's nodes and clients",
-		Long: `Makes an authority for one cluster and a certificate for each of its nodes. Keep
-ca.key where certificates are made, and nowhere else. A node gets ca.crt and its own
-two files; clients get ca.crt.
+		Short: "Create the TLS certificates for a cluster's nodes and clients",
+		Long: `Creates a certificate authority (CA) for one cluster and a certificate for each of
+its nodes. Keep ca.key only on the machine that issues certificates. A node gets
+ca.crt and its own two files; clients get ca.crt.
 
 Nodes accept each other only with a certificate that this authority has signed and marked as
-a node's. If another tool makes it, it needs the alternative name
+a node's. A certificate from another tool needs the alternative name
 URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
 		Example: `  tiercel certs init-ca
   tiercel certs node node-1 --names node-1.example,10.0.0.11
   tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
   tiercel status --server https://node-1.example:8880 --tls-ca tiercel-certs/ca.crt`,
 		Args: wantArgs(0, 0, ""),
-		RunE: missingVerb,
+		RunE: missingSubcommand,
 	}
 	cmd.AddCommand(a.initCACommand(), a.nodeCertCommand(), a.clientCertCommand())
 	return cmd
@@ -39,8 +39,8 @@ func (a *app) initCACommand() *command {
 	var dir, output string
 	cmd := &command{
 		Use:   "init-ca",
-		Short: "Make the authority of a cluster: ca.crt and ca.key",
-		Long: `Makes the key and the certificate of an authority in --dir, which is created if needed, and
+		Short: "Create the CA of a cluster: ca.crt and ca.key",
+		Long: `Writes the key and the certificate of a new CA in --dir, which is created if needed, and
 prints the names of the two files. Existing files are not overwritten.`,
 		Example: "  tiercel certs init-ca\n  tiercel certs init-ca --dir /secure/tiercel-certs",
 		Args:    wantArgs(0, 0, ""),
@@ -64,8 +64,8 @@ func (a *app) nodeCertCommand() *command {
 	)
 	cmd := &command{
 		Use:   "node NAME",
-		Short: "Make the certificate of a node: NAME.crt and NAME.key",
-		Long: `Makes a certificate for a node, signed by the authority in --dir. --names are the host names
+		Short: "Create the certificate of a node: NAME.crt and NAME.key",
+		Long: `Creates a certificate for a node, signed by the CA in --dir. --names are the host names
 and addresses by which clients and other nodes reach it; connections by any other name fail.
 Existing files are overwritten only with --replace. A running server loads the new files
 within seconds, without a restart.`,
@@ -96,8 +96,8 @@ func (a *app) clientCertCommand() *command {
 	r, output := certs.Request{Client: true}, ""
 	cmd := &command{
 		Use:   "client NAME",
-		Short: "Make a certificate for clients of the API: NAME.crt and NAME.key",
-		Long: `Makes a certificate for clients of a server that runs with
+		Short: "Create a certificate for clients of the API: NAME.crt and NAME.key",
+		Long: `Creates a certificate for clients of a server that runs with
 'tiercel server --tls-client-auth require'. The token still decides who the client is and
 what it may do. The certificate is not valid between nodes.`,
 		Example: `  tiercel certs client laptop

@@ -7,11 +7,11 @@ import (
 	tiercel "tiercel/clients/go"
 )
 
-// clientRun is the body of a verb that calls a server through r.conn.
+// clientRun is the body of a command that calls a server through r.conn.
 type clientRun func(c *command, r *remote, args []string) error
 
-// clientVerb completes a verb that calls a server: it adds the common flags, and makes and closes the client.
-func (a *app) clientVerb(cmd *command, run clientRun) *command {
+// clientCommand completes a command that calls a server: it adds the common flags, and makes and closes the client.
+func (a *app) clientCommand(cmd *command, run clientRun) *command {
 	var r remote
 	r.addTo(cmd.Flags())
 	cmd.RunE = func(c *command, args []string) error {
@@ -28,9 +28,9 @@ func (a *app) clientVerb(cmd *command, run clientRun) *command {
 	return cmd
 }
 
-// tenantVerb is clientVerb for a verb that works on the files of a tenant.
-func (a *app) tenantVerb(cmd *command, run clientRun) *command {
-	aboutFiles(a.clientVerb(cmd, run).Flags())
+// tenantCommand is clientCommand for a command that works on the files of a tenant.
+func (a *app) tenantCommand(cmd *command, run clientRun) *command {
+	aboutFiles(a.clientCommand(cmd, run).Flags())
 	return cmd
 }
 

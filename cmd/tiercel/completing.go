@@ -24,7 +24,7 @@ const (
 // offer fetches completions from a server. word is the text typed so far.
 type offer func(ctx context.Context, conn *tiercel.Client, c *command, word string) ([]string, cobra.ShellCompDirective)
 
-// completer turns an offer into a completion function. It ignores errors; the verb reports them when it runs.
+// completer turns an offer into a completion function. It ignores errors; the command reports them when it runs.
 func (a *app) completer(what offer) cobra.CompletionFunc {
 	return func(c *command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTime)
@@ -83,7 +83,7 @@ func tenantNames(
 	return out, 0
 }
 
-// jobIDs offers the jobs whose state suits the verb.
+// jobIDs offers the jobs whose state suits the command.
 func jobIDs(
 	ctx context.Context, conn *tiercel.Client, c *command, _ string,
 ) (out []string, _ cobra.ShellCompDirective) {

@@ -88,10 +88,10 @@ func TestHelpAndCompletion_OfWhatIsNotThereIsWrongUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"completion tcsh": `there is no completion for "tcsh"; there is one for bash, fish, powershell, zsh`,
 		"completion":      "a shell is missing",
-		"help nosuchverb": "there is no verb \"nosuchverb\" below 'tiercel'; there are actors, audit, backup, ",
+		"help nosuch":     "there is no subcommand \"nosuch\" of 'tiercel'; there are actors, audit, backup, ",
 		"help stauts":     "did you mean status?",
-		"help config ste": "there is no verb \"ste\" below 'tiercel config'; did you mean set?",
-		"help put a":      "'tiercel put' has none below it",
+		"help config ste": "there is no subcommand \"ste\" of 'tiercel config'; did you mean set?",
+		"help put a":      "'tiercel put' has none",
 	} {
 		o := c.run(strings.Fields(line)...)
 		assert.Equal(t, exitUsage, o.status, line)

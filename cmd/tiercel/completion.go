@@ -14,8 +14,8 @@ import (
 	"tiercel/messages"
 )
 
-// completeValues sets the help of the completion verb, and registers completions for flags and arguments: fixed words,
-// and names from the server.
+// completeValues sets the help of the completion command, and registers completions for flags and arguments: fixed
+// words, and names from the server.
 func (a *app) completeValues(root *command) {
 	root.InitDefaultCompletionCmd()
 	if completion, _, err := root.Find([]string{"completion"}); err == nil && completion != root {
@@ -23,12 +23,12 @@ func (a *app) completeValues(root *command) {
 		completion.RunE = func(c *command, args []string) error {
 			if len(args) > 0 {
 				return usagef("there is no completion for %q; there is one for %s", args[0],
-					strings.Join(verbsOf(c), ", "))
+					strings.Join(subcommandsOf(c), ", "))
 			}
 			return &usageError{err: errors.New("a shell is missing"), hint: c.UsageString()}
 		}
 		completion.Example = `  source <(tiercel completion bash)                                  # in this shell
-  tiercel completion zsh > "${fpath[1]}/_tiercel"                    # for good
+  tiercel completion zsh > "${fpath[1]}/_tiercel"                    # permanently
   tiercel completion fish > ~/.config/fish/completions/tiercel.fish`
 		for _, shell := range completion.Commands() {
 			shell.Example = "  tiercel completion " + shell.Name() + " > tiercel." + shell.Name()
@@ -60,7 +60,7 @@ func (a *app) completeValues(root *command) {
 					cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
 			}
 		}
-		if c.Flags().Lookup("server") != nil { // only client verbs can ask a server
+		if c.Flags().Lookup("server") != nil { // only client commands can ask a server
 			_ = c.RegisterFlagCompletionFunc("tenant", a.completer(tenantNames))
 			if c.Flags().Lookup("from") != nil {
 				_ = c.RegisterFlagCompletionFunc("from", a.completer(workerNames))
@@ -72,7 +72,7 @@ func (a *app) completeValues(root *command) {
 	})
 }
 
-// completeArguments chooses a verb's completion by the argument names in its usage line.
+// completeArguments chooses a command's completion by the argument names in its usage line.
 func (a *app) completeArguments(c *command) cobra.CompletionFunc {
 	names := strings.TrimPrefix(c.Use, c.Name())
 	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
@@ -166,7 +166,7 @@ func completeConfigKeys(suffix string) cobra.CompletionFunc {
 	}
 }
 
-// walkCommands visits c and every verb below it.
+// walkCommands visits c and all its subcommands, recursively.
 func walkCommands(c *command, visit func(*command)) {
 	visit(c)
 	for _, below := range c.Commands() {

@@ -15,7 +15,7 @@ import (
 )
 
 func (a *app) configCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "config",
 		Short: "Show the configuration of the cluster and change it",
 		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It applies to all
@@ -39,7 +39,7 @@ see them, and 'tiercel audit --help' for more about that log.`,
 }
 
 func (a *app) getConfigCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "get [KEY]",
 		Short: "Show the configuration, or the exact value of one KEY",
 		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. A note marks

@@ -8,7 +8,7 @@ import (
 )
 
 func (a *app) showConfigCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "show",
 		Short: "Show the configuration of the cluster",
 		Long: `Shows every key of the cluster's configuration with its value, and its version: the log
@@ -24,8 +24,8 @@ func (a *app) configKeysCommand() *command {
 		Use:   "keys",
 		Short: "List what can be set in the cluster's configuration, and what it means",
 		Long: `Lists the keys of the cluster's configuration with their types, defaults and meanings. It
-asks no server. 'tiercel config show' has the values, 'tiercel config set' changes them.
-They are stored in the log and apply to all nodes.
+works offline. 'tiercel config show' prints the values, 'tiercel config set' changes
+them. They are stored in the log and apply to all nodes.
 
 The settings of one node (addresses, directories, labels) come from the flags of
 'tiercel server', the environment, and a file such as 'tiercel config example' prints.`,
@@ -52,7 +52,7 @@ func (a *app) configExampleCommand() *command {
 		Short: "Print a commented configuration file for 'tiercel server'",
 		Long: `Prints a YAML file for 'tiercel server --config FILE' with every setting of a node, what it
 means, its environment variable and its default, all of it in comments. Uncomment the lines
-that you want to change. It asks no server.`,
+that you want to change. It works offline.`,
 		Example: "  tiercel config example > tiercel.yaml\n  tiercel server --config tiercel.yaml --check",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {

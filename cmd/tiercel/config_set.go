@@ -16,10 +16,10 @@ import (
 
 func (a *app) setConfigCommand() *command {
 	var version uint64
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "set KEY=VALUE…",
 		Short: "Change the configuration",
-		Long: `Changes all the keys together or none: every problem is listed at once. Sizes and rates may
+		Long: `Changes the keys atomically, and reports all invalid values together. Sizes and rates may
 be written as 64MiB and 50MiB/s, and the word default resets a key. 'tiercel config keys'
 lists the keys, what they mean, and their defaults. Setting a value that the licence does
 not allow is refused, even if the key has it already.

@@ -14,11 +14,11 @@ func (a *app) devCommand() *command {
 	cmd := &command{
 		Use:   "dev",
 		Short: "Run a cluster of real processes on this machine",
-		Long: `Starts --nodes server processes on loopback, with mixed disk types, racks and
-hosts of their own and short heartbeats, prints their ready lines and how to use
-them, and stops them all when it is stopped. The same command with the same
---data-dir starts the same cluster again. It runs under a development licence of
---license-level, newly made at each start.
+		Long: `Starts --nodes server processes on loopback, with mixed disk types and racks,
+separate host labels and short heartbeats. It prints their ready lines and usage
+hints, and stops all nodes when it exits. Running it with the same --data-dir
+restarts the same cluster. Each start issues a new development licence of
+--license-level.
 
 The nodes are named node-1, node-2 and so on. node-1 listens on the default ports if they
 are free, so other commands find the cluster without --server. 'tiercel dev stop', 'kill'
@@ -26,8 +26,8 @@ and 'start' act on one node, from another terminal.
 
 With --tls the nodes require TLS and tokens. The files are created in --data-dir and reused:
 certs/ has the authority and the certificates, admin.token your admin token, and tokens.yaml
-the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' makes more of them,
-'tiercel token revoke --file' takes them away, and the nodes see it within seconds.
+the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' adds tokens and
+'tiercel token revoke --file' removes them; the nodes reload the file within seconds.
 
 With --sites 2 it starts two clusters of --nodes each, and links all files of the default
 tenant from the first to the second (see 'tiercel link --help').`,
@@ -58,14 +58,14 @@ tenant from the first to the second (see 'tiercel link --help').`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&opt.Nodes, "nodes", 3, "how many nodes")
-	flags.IntVar(&sites, "sites", 1, "how many clusters: 1, or 2 that are linked")
+	flags.IntVar(&opt.Nodes, "nodes", 3, "number of nodes")
+	flags.IntVar(&sites, "sites", 1, "number of clusters: 1, or 2 that are linked")
 	flags.StringVar(&opt.Dir, "data-dir", "./tiercel-dev", "`DIR` for data and logs")
 	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, "+
 		"the admin's in admin.token), made in --data-dir")
-	flags.DurationVar(&opt.Heartbeat, "heartbeat-interval", 500*time.Millisecond, "between workers' heartbeats")
+	flags.DurationVar(&opt.Heartbeat, "heartbeat-interval", 500*time.Millisecond, "worker heartbeat interval")
 	flags.DurationVar(&opt.MasterInterval, "master-heartbeat-interval", 500*time.Millisecond,
-		"between voters' heartbeats")
+		"voter heartbeat interval")
 	flags.StringVar(&level, "license-level", "enterprise",
 		"`LEVEL` of the development licence: free, standard, professional or enterprise")
 	flags.StringVar(&file, "license", "", "`FILE` with a licence to run under instead")

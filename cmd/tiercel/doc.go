@@ -5,6 +5,6 @@
 // Exit status: 0 done, 1 failed, 2 wrong usage. Results go to standard output,
 // everything else to standard error, a failure in the form of --output (failure.go).
 //
-// Read first: main.go, root.go, then the file with the name of a verb; server.go starts a node. The verbs that start a
-// job (rebalance, drain, scrub) share rebalance_scrub_drain.go.
+// Read first: main.go, root.go, then the file named after a command; server.go starts a node. The commands that start
+// a job (rebalance, drain, scrub) share rebalance_scrub_drain.go.
 package main

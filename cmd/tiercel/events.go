@@ -8,8 +8,8 @@ import (
 	"tiercel/httpapi/api"
 )
 
-// eventsVerb is one run of 'tiercel events'.
-type eventsVerb struct {
+// eventsRun is one run of 'tiercel events'.
+type eventsRun struct {
 	a      *app
 	output string
 	follow bool
@@ -18,26 +18,26 @@ type eventsVerb struct {
 }
 
 func (a *app) eventsCommand() *command {
-	v := eventsVerb{a: a}
-	cmd := a.clientVerb(&command{
+	v := eventsRun{a: a}
+	cmd := a.clientCommand(&command{
 		Use:   "events",
 		Short: "Show what happened to the cluster, and why",
 		Long: `Shows the newest events: elections, workers that failed or returned, jobs, the storm brake,
-damage, and changes of settings, licence and links. It answers without a master, too.
+damage, and changes of settings, licence and links. It also works without a master.
 
---follow goes on until you interrupt it, also while nodes fail, and shows each event once.
+--follow runs until interrupted, even if nodes fail, and shows each event once.
 With --output json it prints a line for each event.`,
 		Example: "  tiercel events\n  tiercel events --follow\n  tiercel events --after 120 --output json",
 		Args:    wantArgs(0, 0, ""),
 	}, v.run)
 	flags := cmd.Flags()
-	flags.BoolVarP(&v.follow, "follow", "f", false, "go on, and show new events as they happen")
+	flags.BoolVarP(&v.follow, "follow", "f", false, "keep running and show new events as they happen")
 	flags.IntVarP(&v.limit, "limit", "n", 50, "show at most `N` events; with --follow, the number shown at the start")
 	flags.Uint64Var(&v.after, "after", 0, "show the events after this `ID` instead of the newest; 0: from the oldest")
 	return cmd
 }
 
-func (v *eventsVerb) run(c *command, r *remote, _ []string) (err error) {
+func (v *eventsRun) run(c *command, r *remote, _ []string) (err error) {
 	v.output = r.output
 	if v.limit < 1 || v.limit > tiercel.MaxEvents {
 		return usagef("--limit takes a number from 1 to %d", tiercel.MaxEvents)
@@ -71,7 +71,7 @@ func (v *eventsVerb) run(c *command, r *remote, _ []string) (err error) {
 	return nil
 }
 
-func (v *eventsVerb) print(e api.Event) error {
+func (v *eventsRun) print(e api.Event) error {
 	if v.after != 0 && e.ID > v.after+1 {
 		v.a.printError(fmt.Sprintf("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1))
 	}

@@ -20,7 +20,7 @@ type explanation api.Explanation
 
 func (a *app) explainCommand() *command {
 	var size, tier, from string
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "explain PATH",
 		Short: "Show where a file is, and where a new write would go",
 		Long: `Shows which workers have the file at PATH, and why. Then it shows where a new write

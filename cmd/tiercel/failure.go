@@ -27,12 +27,12 @@ func (e *usageError) Unwrap() error { return e.err }
 // usagef returns a usageError with the default hint.
 func usagef(format string, args ...any) error { return &usageError{err: fmt.Errorf(format, args...)} }
 
-// missingVerb is the body of a command that only groups other verbs.
-func missingVerb(c *command, _ []string) error {
-	return &usageError{err: errors.New("a verb is missing"), hint: c.UsageString()}
+// missingSubcommand is the body of a command that only groups subcommands.
+func missingSubcommand(c *command, _ []string) error {
+	return &usageError{err: errors.New("a subcommand is missing"), hint: c.UsageString()}
 }
 
-// errReported ends a verb with status 1 after it has printed the reason itself.
+// errReported ends a command with status 1 after it has printed the reason itself.
 var errReported error = model.Errorf(model.CodeInternal, "", "problems were found; see standard output")
 
 // reported returns an errReported that carries a code and a message for JSON output.
@@ -132,7 +132,7 @@ func (a *app) wantsJSON(c *command, args []string) bool {
 	if output != nil && output.Changed {
 		return output.Value.String() == "json"
 	}
-	// Parsing may have stopped before --output, or the verb may be unknown.
+	// Parsing may have stopped before --output, or the command may be unknown.
 	given := ""
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.ParseErrorsAllowlist.UnknownFlags = true

@@ -34,14 +34,14 @@ func TestGet_OfWhoIsNotLetInSaysWhatToGive(t *testing.T) {
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		return clienttest.Fault{Status: 401, Code: "unauthenticated"}
 	}
-	for want, verbs := range map[string][][]string{
+	for want, commands := range map[string][][]string{
 		"a token is needed; give one with --token, or in TIERCEL_TOKEN (unauthenticated)\n": {{"get", "/x", "-"},
 			{"mv", "/x", "/y"}},
 		"the token given (--token, or TIERCEL_TOKEN) is not one that the server knows, " +
 			"or it has expired (unauthenticated)\n": {{"get", "/x", "-", "--token", "t"}},
 	} {
-		for _, verb := range verbs {
-			o := c.run(verb...)
+		for _, args := range commands {
+			o := c.run(args...)
 			assert.Equal(t, exitFailed, o.status)
 			assert.True(t, strings.HasSuffix(o.stderr, want), o.stderr)
 		}
@@ -104,7 +104,7 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 		`injected","request_id":"r-1","details":{"limit_bytes":"5"}}}`, c.run("status").stderr)
 	assert.Contains(t, c.run("status", "-o", "table").stderr, "tiercel: status: injected (quota_exceeded")
 	assert.Contains(t, c.run("version", "--output", "xml").stderr, "tiercel: --output",
-		"of a verb that asks nobody the environment says nothing")
+		"the environment does not affect a command that calls no server")
 }
 
 func failureOf(code, message string) (f failure) {

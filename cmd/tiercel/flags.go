@@ -24,7 +24,7 @@ const maxJobs = 1024
 // staleTimeout is how long a read waits for a master unless --timeout is given. A failover takes a few seconds.
 const staleTimeout = 10 * time.Second
 
-// remote holds the flags of every verb that calls a server.
+// remote holds the flags of every command that calls a server.
 type remote struct {
 	options                tiercel.Options // of conn
 	server, tenant, output string
@@ -33,16 +33,16 @@ type remote struct {
 	quiet, allowStale      bool
 	jobs                   int
 
-	conn *tiercel.Client // made from the flags by clientVerb
+	conn *tiercel.Client // made from the flags by clientCommand
 	raw  json.RawMessage // an answer as the server sent it; see keepRaw
 }
 
 func (r *remote) addTo(flags *pflag.FlagSet) {
 	flags.StringVar(&r.server, "server", defaultServer,
-		"`URL` of a node, or of several with commas between: when one does not answer, another is asked; "+
+		"`URL` of a node, or a comma-separated list of nodes to fail over between; "+
 			"also TIERCEL_SERVER")
 	flags.StringVar(&r.tenant, "tenant", "",
-		"`TENANT` whose files are meant (default: the server's); also TIERCEL_TENANT")
+		"`TENANT` whose files to use (default: the server's); also TIERCEL_TENANT")
 	flags.Lookup("tenant").Hidden = true // see aboutFiles
 	r.access.addTo(flags)
 	addOutput(flags, &r.output)
@@ -50,14 +50,14 @@ func (r *remote) addTo(flags *pflag.FlagSet) {
 		"give up on a file or call after this `DURATION` without progress, retries included")
 	flags.BoolVar(&r.allowStale, "allow-stale", false,
 		"read from a node that has no master, with a warning; its data may be out of date")
-	flags.BoolVarP(&r.quiet, "quiet", "q", false, "no progress and no notes")
+	flags.BoolVarP(&r.quiet, "quiet", "q", false, "suppress progress and notes")
 }
 
-// aboutFiles enables --tenant for a verb that works on a tenant's files. Other verbs refuse the flag and ignore
+// aboutFiles enables --tenant for a command that works on a tenant's files. Other commands refuse the flag and ignore
 // TIERCEL_TENANT.
 func aboutFiles(flags *pflag.FlagSet) { flags.Lookup("tenant").Hidden = false }
 
-// addJobs adds --jobs to a verb that works in parallel.
+// addJobs adds --jobs to a command that works in parallel.
 func addJobs(flags *pflag.FlagSet) {
 	flags.IntP("jobs", "j", 16, "how many files at a time, `N` from 1 to 1024")
 }
@@ -116,7 +116,7 @@ func (a *app) clientOptions(c *command, r *remote) (tiercel.Options, error) {
 	return o, nil
 }
 
-// tenantElsewhere returns a hint for a verb that takes the tenant as an argument, or "".
+// tenantElsewhere returns a hint for a command that takes the tenant as an argument, or "".
 func tenantElsewhere(c *command) string {
 	switch {
 	case c.Name() == "quota":

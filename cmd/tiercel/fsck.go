@@ -25,7 +25,7 @@ A lost log is reported first, with what to do. A worker that never voted, or was
 'tiercel recover --worker', holds no log. Its volumes are checked record by record, because
 only the voters know which files they belong to.
 
-Exit status: 0 all is well, 1 something is wrong (or could not be checked). Orphaned bytes
+Exit status: 0 no problems, 1 problems were found or the check failed. Orphaned bytes
 are normal: deletes and replacements leave them behind.`,
 		Example: `  tiercel fsck --data-dir /srv/tiercel
   tiercel fsck --data-dir /srv/tiercel --quick --output json`,
@@ -50,8 +50,8 @@ are normal: deletes and replacements leave them behind.`,
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the node")
 	flags.BoolVar(&quick, "quick", false, "do not read the content of files")
-	flags.IntVarP(&jobs, "jobs", "j", 2*runtime.GOMAXPROCS(0), "how many files at a time, `N` from 1 to 1024")
-	flags.BoolVarP(&quiet, "quiet", "q", false, "no progress; only what is wrong")
+	flags.IntVarP(&jobs, "jobs", "j", 2*runtime.GOMAXPROCS(0), "files to check in parallel, `N` from 1 to 1024")
+	flags.BoolVarP(&quiet, "quiet", "q", false, "print only problems, without progress")
 	addOutput(flags, &output)
 	return cmd
 }

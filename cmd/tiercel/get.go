@@ -7,26 +7,25 @@ func (a *app) getCommand() *command {
 		fsync bool
 		past  pastFlags
 	)
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "get SRC DST",
 		Short: "Fetch a file, or all files below a path",
 		Long: `Fetches the file at the path SRC, or everything below it, to the local DST.
 
-A DST that ends in / (or is . or ..) is a directory: SRC arrives in it under its
-own name. Without the / it is the new name; a single file goes into DST if that
-is a directory already. A SRC that ends in / has no own name: what is below it
-goes directly into DST. The DST "-" is standard output, for a single file.
-Directories that are missing on the way to DST, and in it, are made.
+A DST that ends in / (or is . or ..) is a directory: SRC is saved in it under
+its base name. Otherwise DST is the new name, except that a single file is saved
+in DST if that is an existing directory. If SRC ends in /, its contents are
+saved directly in DST. The DST "-" is standard output, for a single file.
+Missing directories are created.
 
-A file gets its name only when all of it is there and its checksum is right. An older
-file of that name gets the new content and keeps its mode, owner and links. A DST that is
-a pipe or device is written to. An interrupted large download goes on where it stopped,
-also in the next run. Nothing below SRC is ever written outside of DST.
-Files that 'tiercel put' has stored get their modification time back, new ones also their mode,
-as far as the umask allows.
+A file gets its final name only after it is complete and its checksum is verified. An older
+file of that name gets the new content and keeps its mode, owner and links. A DST that is a
+pipe or device is written to. An interrupted large download resumes where it stopped, even in a
+later run. Nothing below SRC is ever written outside of DST. For files stored by 'tiercel put',
+the modification time is restored; new files also get their mode, subject to the umask.
 
 In a directory with versioning ('tiercel versioning --help'), --at fetches the files as they
-were at one moment, whatever is written meanwhile.`,
+were at one moment, regardless of concurrent writes.`,
 		Example: `  tiercel get /models/model.safetensors .
   tiercel get /datasets/v2 ./v2           # ./v2/…
   tiercel get /datasets/v2 ./data/        # ./data/v2/…
@@ -58,6 +57,6 @@ were at one moment, whatever is written meanwhile.`,
 	})
 	addJobs(cmd.Flags())
 	past.addTo(cmd.Flags())
-	cmd.Flags().BoolVar(&fsync, "fsync", false, "have every file on the disk before it counts as fetched")
+	cmd.Flags().BoolVar(&fsync, "fsync", false, "sync each file to disk before it counts as fetched")
 	return cmd
 }

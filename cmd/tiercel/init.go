@@ -13,11 +13,11 @@ import (
 
 func (a *app) initCommand() *command {
 	var wait bool
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "init",
-		Short: "Found a cluster of nodes that all have the same --join list",
+		Short: "Bootstrap a cluster of nodes that all have the same --join list",
 		Long: `Nodes that all start with the same --join list, themselves included, wait for this
-command. Send it to any of them. It founds the cluster if every node of the list answers,
+command. Send it to any of them. It bootstraps the cluster if every listed node responds,
 none belongs to a cluster, and their --license allows that many nodes.
 
 It is safe to repeat: if a node of the list belongs to a cluster, nothing changes and the
@@ -43,7 +43,7 @@ A node that starts without --join needs no init.`,
 		}
 		return nil
 	})
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes run, however long that takes")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are running, without a timeout")
 	return cmd
 }
 

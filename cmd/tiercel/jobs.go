@@ -17,12 +17,12 @@ func (a *app) jobsCommand() *command {
 		kind, state string
 		all         bool
 	)
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "jobs [ID]",
 		Short: "Show and control the cluster's background jobs",
 		Long: `Lists the active jobs, and ended jobs that had to skip items. --all, --kind or --state adds
 recently finished jobs. With an ID it shows that job, its blockers, its skipped items and
-the moves under way.
+the moves in progress.
 
 With --watch it follows the job ID, or all active jobs, until they finish. If no job is
 active, it waits for the next one. The exit status is 1 if a job was cancelled or skipped items.`,
@@ -115,18 +115,18 @@ func (a *app) showJob(r *remote, one api.Job, err error) error {
 	return (*job)(&one).print(a.stdout)
 }
 
-func (a *app) changeJobCommand(verb, short string) *command {
-	return a.clientVerb(&command{
-		Use:     verb + " ID",
+func (a *app) changeJobCommand(action, short string) *command {
+	return a.clientCommand(&command{
+		Use:     action + " ID",
 		Short:   short,
 		Long:    short + ".\n'tiercel jobs' lists the IDs.",
-		Example: "  tiercel jobs " + verb + " 4711",
+		Example: "  tiercel jobs " + action + " 4711",
 		Args:    wantArgs(1, 1, "one ID"),
 	}, func(c *command, r *remote, args []string) error {
 		if err := checkJobID(args[0]); err != nil {
 			return err
 		}
-		one, err := r.conn.ChangeJob(r.keepRaw(c), args[0], verb)
+		one, err := r.conn.ChangeJob(r.keepRaw(c), args[0], action)
 		return a.showJob(r, one, err)
 	})
 }

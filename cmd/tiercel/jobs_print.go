@@ -197,7 +197,7 @@ func (a *app) started(c *command, r *remote, w *watch, answer tiercel.Started, e
 	return (*plan)(answer.Plan).print(a.stdout)
 }
 
-// parseRate reads a limit such as 50MiB/s; empty is 0, no limit of its own.
+// parseRate reads a limit such as 50MiB/s; an empty string is 0, which means no per-job limit.
 func parseRate(flag, text string) (int64, error) {
 	if text == "" {
 		return 0, nil

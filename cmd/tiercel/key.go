@@ -12,12 +12,12 @@ import (
 func (a *app) keyCommand() *command {
 	cmd := &command{
 		Use:   "key",
-		Short: "Make and revoke the keys with which S3 clients sign their requests",
-		Long: `Works on the YAML file that 'tiercel server --auth-tokens FILE' reads, beside the tokens of
-the HTTP API. A key is a pair: the access key identifies the client, and the secret key
-signs its requests. The server must know the secret to check a signature, so the file holds
-it, and no other user of the machine may read the file. Give the same file to every node: a
-server sees within seconds that it has changed.
+		Short: "Create and revoke the keys that S3 clients sign requests with",
+		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads, which also holds the
+tokens of the HTTP API. A key is a pair: the access key identifies the client, and the
+secret key signs its requests. The server must know the secret to check a signature, so the
+file holds it, and no other user of the machine may read the file. Give the same file to
+every node: servers reload it within seconds of a change.
 
 Roles, tenants and the cluster mean the same as for tokens ('tiercel token --help').
 Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
@@ -25,7 +25,7 @@ Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
   tiercel key list
   tiercel key revoke backup`,
 		Args: wantArgs(0, 0, ""),
-		RunE: missingVerb,
+		RunE: missingSubcommand,
 	}
 	cmd.AddCommand(a.createKeyCommand(), a.listKeysCommand(), a.revokeKeyCommand())
 	return cmd
@@ -37,9 +37,9 @@ func (a *app) createKeyCommand() *command {
 	var k access.Key
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
-		Short: "Make a key, add it to the file and show it",
-		Long: `Makes a random pair of keys, adds it to the file, which is created if needed, and prints two
-lines that a shell can set as variables of its environment.`,
+		Short: "Create a key, add it to the file and show it",
+		Long: `Generates a random key pair, adds it to the file, which is created if needed, and prints two
+lines that set environment variables in a shell.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
   tiercel key create --name ci --role read-only --cluster --expires 90d --output json`,
 		Args: wantArgs(0, 0, ""),
@@ -85,7 +85,7 @@ func (a *app) listKeysCommand() *command {
 	var file, output string
 	cmd := &command{
 		Use: "list", Short: "Show the keys in a file, without their secrets",
-		Long:    "Shows the keys by name: their access keys, roles, what they are bound to and when they end.",
+		Long:    "Shows the keys by name: their access keys, roles, what they are bound to and when they expire.",
 		Example: "  tiercel key list\n  tiercel key list --file /etc/tiercel/tokens.yaml --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {
@@ -114,7 +114,7 @@ func (a *app) listKeysCommand() *command {
 func (a *app) revokeKeyCommand() *command {
 	var file, output string
 	cmd := &command{
-		Use: "revoke NAME", Short: "Take a key out of the file; servers that read it refuse the key within seconds",
+		Use: "revoke NAME", Short: "Remove a key from the file; servers that read it reject the key within seconds",
 		Long: "Removes the key of that name from the file. Each node reads its own copy: " +
 			"give the file to all of them.",
 		Example: "  tiercel key revoke backup",

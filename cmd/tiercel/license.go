@@ -23,15 +23,15 @@ import (
 func (a *app) licenseCommand() *command {
 	cmd := &command{
 		Use:   "license",
-		Short: "Show and install the licence of the cluster; make and check licences",
+		Short: "Show and install the licence of the cluster; issue and verify licences",
 		Long: `A licence is a short signed text. It is checked offline, against the public key that
 the program was built with (make build LICENSE_KEY=…). A program that was built
-without one takes development licences, which anybody can issue, and no others; so
-every level can be tried:
+without one accepts only development licences, which anyone can issue, so you can
+try every level:
 
 ` + license.Markdown() + `
 When a licence ends the cluster works at the level free. Existing data stays: reads,
-deletes, repair, drain and all workers go on.`,
+deletes, repair, drain and all workers continue.`,
 		Example: `  tiercel license issue --level professional > license.txt
   tiercel license verify license.txt
   tiercel license install license.txt
@@ -122,7 +122,7 @@ func (l *verifiedLicense) shown() *api.License {
 }
 
 func (a *app) showLicenseCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "show",
 		Short: "Show the licence of the cluster and what it allows",
 		Long: "Shows level, end and limits of the licence in force, the features it has, and what is near its " +
@@ -136,7 +136,7 @@ func (a *app) showLicenseCommand() *command {
 }
 
 func (a *app) installLicenseCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "install FILE",
 		Short: "Install a licence in the cluster",
 		Long: `The master verifies the licence, which then applies to the whole cluster. A lower level may
@@ -158,7 +158,7 @@ func (a *app) keygenCommand() *command {
 	var out string
 	cmd := &command{
 		Use:   "keygen --out FILE",
-		Short: "Make a key pair for signing licences",
+		Short: "Create a key pair for signing licences",
 		Long: `Writes the private key to FILE, which must not exist, and prints the public key: build
 with make build LICENSE_KEY=<public key>, and sign with 'tiercel license issue --key FILE'.`,
 		Example: "  tiercel license keygen --out release.key",

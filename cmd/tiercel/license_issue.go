@@ -27,13 +27,13 @@ func (a *app) issueLicenseCommand() *command {
 		Use:   "issue --level LEVEL",
 		Short: "Sign a licence and print it",
 		Long: `Signs with --key, a private key that 'tiercel license keygen' made, or without it with the
-development key that everybody has. It speaks to no server. The licence goes to standard
+publicly known development key. It works offline. The licence goes to standard
 output; its period of validity goes to standard error.
 
-A licence is over at the moment that its text names as 'expires'. --expires with a time
-such as 2027-01-31T12:00:00Z is that moment. --expires with a date such as 2027-01-31 is
-the last day: it is valid through 2027-01-31T23:59:59Z and over at 2027-02-01T00:00:00Z.
-Days are those of UTC.`,
+A licence expires at the time in its 'expires' field. --expires with a time such as
+2027-01-31T12:00:00Z sets that time. A date such as 2027-01-31 is the last valid day:
+the licence is valid through 2027-01-31T23:59:59Z and expires at 2027-02-01T00:00:00Z.
+Dates are in UTC.`,
 		Example: `  tiercel license issue --level enterprise > license.txt
   tiercel license issue --level standard --valid-for 1h
   tiercel license issue --level professional --customer "Example GmbH" --id 2026-0042 --expires 2027-12-31 --key release.key`,
@@ -58,7 +58,7 @@ Days are those of UTC.`,
 		"now); the licence with the later time counts as newer")
 	flags.DurationVar(&i.valid, "valid-for", 365*24*time.Hour, "`DURATION` for which it is valid, such as 720h")
 	flags.StringVar(&i.end, "expires", "",
-		"`TIME` at which it is over, or DATE: the last day, through its last second in UTC; instead of --valid-for")
+		"`TIME` at which it expires, or DATE: the last day, through its last second in UTC; instead of --valid-for")
 	flags.Uint64Var(&i.licence.MaxWorkers, "max-workers", 0, "allow at most `N` data workers, if the level allows more")
 	flags.StringVar(&i.licence.Cluster, "cluster", "", "`ID` of the only cluster that may use it")
 	flags.StringVar(&i.keyFile, "key", "", "`FILE` with the private key (default: the development key)")

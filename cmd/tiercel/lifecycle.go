@@ -16,7 +16,7 @@ const prefixHelp = `PREFIX is a directory: /cache covers /cache/a, but not /cach
 all paths that begin with it: '/logs/2026-*'.`
 
 func (a *app) lifecycleCommand() *command {
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "lifecycle",
 		Short: "Delete files, or move them to another tier, by age",
 		Long: `Shows the lifecycle rules of a tenant. A rule deletes the files with a prefix at some age,
@@ -26,7 +26,7 @@ For each action, the rule with the longest prefix that sets it applies.`,
   tiercel lifecycle`,
 		Args: wantArgs(0, 0, ""),
 	}, a.listLifecycle)
-	cmd.AddCommand(a.setLifecycleCommand(), a.removeLifecycleCommand(), a.tenantVerb(&command{
+	cmd.AddCommand(a.setLifecycleCommand(), a.removeLifecycleCommand(), a.tenantCommand(&command{
 		Use:     "ls [PREFIX]",
 		Short:   "List the lifecycle rules",
 		Long:    "Lists all rules of the tenant, or those at and below PREFIX.\n\n" + prefixHelp,
@@ -62,7 +62,7 @@ func (a *app) listLifecycle(c *command, r *remote, args []string) (err error) {
 func (a *app) setLifecycleCommand() *command {
 	var flags ruleFlags
 	var dryRun bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "set PREFIX",
 		Short: "Create or replace the lifecycle rule of a prefix",
 		Long: `Replaces the rule of PREFIX with the given actions. The time for old versions, which
@@ -111,7 +111,7 @@ from when it was stored at its path. Time during which the cluster is stopped do
 
 func (a *app) removeLifecycleCommand() *command {
 	var dryRun bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "rm PREFIX",
 		Short: "Remove the lifecycle rule of a prefix",
 		Long: `Removes the rule of PREFIX, including its time for old versions. Rules with a shorter prefix

@@ -19,7 +19,7 @@ other cluster. In a one-way link the source takes the writes and the target is r
 in a two-way link both take writes.
 
 To move the writes while both clusters run, use 'switch'. If the source is lost, run
-'promote' in the target. Without a verb it lists the links.`,
+'promote' in the target. Without a subcommand, this lists the links.`,
 		Example: `  tiercel link add west --endpoints https://west-1.example:8880 --token-name west
   tiercel link show west
   tiercel dev --sites 2       # two linked clusters to try it on`,
@@ -37,17 +37,17 @@ To move the writes while both clusters run, use 'switch'. If the source is lost,
 	return cmd
 }
 
-// linkRun is one run of a verb about a link.
+// linkRun is one run of a command about a link.
 type linkRun struct {
 	*app
 	*remote
 	name string
 }
 
-// linkVerb completes a verb whose argument is the name of a link.
-func (a *app) linkVerb(cmd *command, run func(context.Context, *linkRun) error) *command {
+// namedLinkCommand completes a command whose argument is the name of a link.
+func (a *app) namedLinkCommand(cmd *command, run func(context.Context, *linkRun) error) *command {
 	cmd.Args = wantArgs(1, 1, "one LINK")
-	return a.clientVerb(cmd, func(c *command, r *remote, args []string) error {
+	return a.clientCommand(cmd, func(c *command, r *remote, args []string) error {
 		return run(c.Context(), &linkRun{a, r, args[0]})
 	})
 }
@@ -70,7 +70,7 @@ type linkFlags struct {
 
 func (f *linkFlags) addTo(cmd *command) {
 	cmd.Flags().StringSliceVar(&f.endpoints, "endpoints", nil,
-		"`URLS` of nodes of the other cluster, with commas between")
+		"comma-separated `URLS` of nodes of the other cluster")
 	cmd.Flags().StringVar(&f.tokenName, "token-name", "",
 		"`NAME` of an entry in the --link-secrets of this cluster's nodes")
 	cmd.Flags().StringVar(&f.limit, "limit", "", "send at most this `RATE`, such as 50MiB/s; 0: no limit")
@@ -90,15 +90,16 @@ func (a *app) addLinkCommand() *command {
 		asked  api.LinkRequest
 		dryRun bool
 	)
-	cmd := a.linkVerb(&command{
+	cmd := a.namedLinkCommand(&command{
 		Use:   "add NAME --endpoints URLS",
 		Short: "Link directories of this cluster with another cluster",
 		Long: `Creates the link in both clusters, with this one as the source, and starts the first copy.
 This cluster makes all connections, also after the roles have changed. Name several
 endpoints, so that the link works while one node is down.
 
-If the other cluster asks for tokens, make one there with 'tiercel token create --role link'.
-Give it to every node of this cluster in the file of 'tiercel server --link-secrets':
+If the other cluster requires tokens, create one there with
+'tiercel token create --role link'. Give it to every node of this cluster in the file of
+'tiercel server --link-secrets':
 
   secrets:
     - name: west              # for --token-name
@@ -129,7 +130,7 @@ Give it to every node of this cluster in the file of 'tiercel server --link-secr
 	cmd.Flags().StringArrayVar(&asked.Prefixes, "prefix", nil,
 		"link this `DIRECTORY`; may be repeated (default: all files)")
 	cmd.Flags().StringVar(&asked.Mode, "mode", "one_way", "`MODE`: one_way, or two_way if both clusters take writes")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only try the connection, and say how much would be copied")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only test the connection, and show how much would be copied")
 	completeFlag(cmd, "mode", "one_way", "two_way")
 	return cmd
 }
@@ -150,7 +151,7 @@ the link was added. For other directories or another mode, remove the link and a
 			"  tiercel link set west --endpoints https://west-3.example:8880",
 	}
 	f.addTo(cmd)
-	return a.linkVerb(cmd, func(ctx context.Context, r *linkRun) error {
+	return a.namedLinkCommand(cmd, func(ctx context.Context, r *linkRun) error {
 		rate, err := f.rate()
 		if err != nil {
 			return err
@@ -170,11 +171,11 @@ the link was added. For other directories or another mode, remove the link and a
 }
 
 func (a *app) removeLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:     "rm LINK",
 		Aliases: []string{"remove"},
-		Short:   "End a link; all files stay",
-		Long: `Ends a link. All files stay and become writable; changes that were not sent yet are never
+		Short:   "Remove a link; all files stay",
+		Long: `Removes a link. All files stay and become writable; changes that were not sent yet are never
 sent. In the cluster in which the link was added, this removes the other cluster's end, too.`,
 		Example: "  tiercel link rm west",
 	}, func(ctx context.Context, r *linkRun) error {

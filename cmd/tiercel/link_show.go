@@ -14,7 +14,7 @@ import (
 
 func (a *app) listLinksCommand(cmd *command) *command {
 	cmd.Args = wantArgs(0, 0, "")
-	return a.clientVerb(cmd, func(c *command, r *remote, _ []string) error {
+	return a.clientCommand(cmd, func(c *command, r *remote, _ []string) error {
 		list, err := r.conn.Links(r.keepRaw(c))
 		if err != nil || r.output == "json" {
 			return a.orJSON(r, err)
@@ -29,7 +29,7 @@ func (a *app) listLinksCommand(cmd *command) *command {
 }
 
 func (a *app) showLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:   "show LINK",
 		Short: "Show the state, lag and settings of a link",
 		Long: `Shows a link as this cluster sees it. The lag is the age of the oldest change that may not
@@ -114,11 +114,11 @@ func tenths(seconds float64) time.Duration {
 
 func (a *app) linkFilesCommand() *command {
 	var state string
-	cmd := a.linkVerb(&command{
+	cmd := a.namedLinkCommand(&command{
 		Use:   "files LINK",
 		Short: "List the files that are held or lost a conflict",
 		Long: `Lists the files of this cluster that need attention; the other cluster has its own list.
-A held file cannot be sent, and is tried again by itself. A conflict is a version that lost
+A held file cannot be sent, and is retried automatically. A conflict is a version that lost
 against a change in the other cluster: copy it back if you want it, then delete it. The
 paths are those of the link's tenant: with an admin's token, give get and rm --tenant.`,
 		Example: "  tiercel link files west\n  tiercel link files west --state conflict",

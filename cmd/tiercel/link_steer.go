@@ -10,16 +10,16 @@ import (
 )
 
 func (a *app) pauseLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:     "pause LINK",
-		Short:   "Stop sending for a while",
+		Short:   "Pause a link",
 		Long:    "Stops sending in both directions. Changes are remembered, and sent after 'tiercel link resume'.",
 		Example: "  tiercel link pause west",
 	}, func(ctx context.Context, r *linkRun) error { return r.show(r.conn.ChangeLink(ctx, r.name, "pause")) })
 }
 
 func (a *app) resumeLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:     "resume LINK",
 		Short:   "Continue a paused link",
 		Long:    "Continues a paused link where it has stopped.",
@@ -28,7 +28,7 @@ func (a *app) resumeLinkCommand() *command {
 }
 
 func (a *app) compareLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:   "compare LINK",
 		Short: "Check that both clusters have the same files",
 		Long: `Compares all linked paths in the catalogs of both clusters, and waits for the result and for
@@ -63,12 +63,13 @@ files are held. It reads no content; 'tiercel scrub' does that in each cluster.`
 }
 
 func (a *app) switchLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:   "switch LINK",
 		Short: "Reverse a healthy link without losing a write",
 		Long: `The source stops taking writes and sends what is left; then the target becomes the source.
-Run it in either cluster; it waits for the end. If the line breaks meanwhile, neither
-cluster takes writes until it is back, or until you run 'tiercel link promote' in one.`,
+Run it in either cluster; it waits for the end. If the connection is lost meanwhile,
+neither cluster takes writes until it is back, or until you run 'tiercel link promote' in
+one.`,
 		Example: "  tiercel link switch west",
 	}, func(ctx context.Context, r *linkRun) error {
 		l, err := r.await(ctx, "switch", func(l api.Link) bool { return !l.Switching })
@@ -77,12 +78,12 @@ cluster takes writes until it is back, or until you run 'tiercel link promote' i
 }
 
 func (a *app) promoteLinkCommand() *command {
-	return a.linkVerb(&command{
+	return a.namedLinkCommand(&command{
 		Use:   "promote LINK",
 		Short: "Take writes in this cluster because the source is lost",
-		Long: `Makes this cluster the source at once, without the other one, and says up to which moment
-it has all changes. When the old source returns, it becomes the target and delivers what
-it had not sent. If both clusters run, use 'tiercel link switch'.`,
+		Long: `Immediately makes this cluster the source, without contacting the other one, and prints
+the time up to which it has all changes. When the old source returns, it becomes the
+target and delivers its unsent changes. If both clusters run, use 'tiercel link switch'.`,
 		Example: "  tiercel link promote west --server https://west-1.example:8880",
 	}, func(ctx context.Context, r *linkRun) error {
 		l, err := r.conn.ChangeLink(ctx, r.name, "promote")
@@ -97,9 +98,9 @@ it had not sent. If both clusters run, use 'tiercel link switch'.`,
 	})
 }
 
-// await sends a verb and waits until it is done. It gives up if the link is paused, or disconnected for --timeout.
-func (r *linkRun) await(ctx context.Context, verb string, done func(api.Link) bool) (api.Link, error) {
-	l, err := r.conn.ChangeLink(ctx, r.name, verb)
+// await requests an action and waits for it to finish. It fails if the link is paused, or disconnected for --timeout.
+func (r *linkRun) await(ctx context.Context, action string, done func(api.Link) bool) (api.Link, error) {
+	l, err := r.conn.ChangeLink(ctx, r.name, action)
 	if err == nil && !done(l) && !l.Paused && !r.quiet {
 		r.printError(fmt.Sprintf("waiting for the link, which is %s; Ctrl-C ends only the wait", l.State))
 	}
@@ -107,12 +108,12 @@ func (r *linkRun) await(ctx context.Context, verb string, done func(api.Link) bo
 		switch {
 		case l.Paused:
 			return l, model.Errorf(model.CodeConflict, "",
-				"the link is paused; it will %s after 'tiercel link resume %s'", verb, r.name)
+				"the link is paused; it will %s after 'tiercel link resume %s'", action, r.name)
 		case l.Error == nil:
 			connected = time.Now()
 		case time.Since(connected) > r.timeout:
 			return l, model.Errorf(model.CodeUnavailable, "",
-				"the link is disconnected, and will %s when it has contact again: %s", verb, *l.Error)
+				"the link is disconnected, and will %s when it has contact again: %s", action, *l.Error)
 		}
 		select {
 		case <-ctx.Done():

@@ -12,7 +12,7 @@ import (
 const bypassUsage = "override a governance retention; needs the role admin"
 
 func (a *app) lockCommand() *command {
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "lock",
 		Short: "Protect versions of files against deletion",
 		Long: `Shows which directories have object lock. There, a version with a retention or a legal hold
@@ -45,7 +45,7 @@ deleted: the locked version stays as an old version. 'tiercel versioning ls' sho
 
 func (a *app) enableLockCommand() *command {
 	var mode, period string
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "enable PATH",
 		Short: "Enable object lock in a directory, or change its default retention",
 		Long: `Enables versioning and object lock below the directory PATH. This cannot be undone while the
@@ -85,7 +85,7 @@ func (a *app) retainCommand() *command {
 	var change api.LockChange
 	var until string
 	var bypass bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "retain PATH",
 		Short: "Set or extend the retention of a version",
 		Long: `A retention can always be extended. An admin can shorten a governance retention, change its mode,
@@ -118,7 +118,7 @@ func (a *app) holdCommand(hold bool, cmd *command) *command {
 	change := api.LockChange{LegalHold: &hold}
 	cmd.Args = wantArgs(1, 1, "one PATH")
 	cmd.Flags().Uint64Var(&change.Version, "version", 0, "version `N` (default: the current one)")
-	return a.tenantVerb(cmd, func(c *command, r *remote, args []string) error {
+	return a.tenantCommand(cmd, func(c *command, r *remote, args []string) error {
 		return a.changeLock(c, r, args[0], change, false)
 	})
 }

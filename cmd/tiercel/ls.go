@@ -19,12 +19,12 @@ func (a *app) lsCommand() *command {
 		long, recursive bool
 		limit           int64
 	)
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "ls [PATH]",
 		Short: "List files",
-		Long: `Lists the file PATH and what is in the directory PATH, in byte order; without
-PATH what is in the root. Directories, which exist only while they hold files, end
-in /. A PATH that ends in * lists what begins with the rest.
+		Long: `Lists the file PATH and the contents of the directory PATH (default: the root), in
+byte order. Directories end in / and exist only while they hold files. A PATH that
+ends in * lists all paths with that prefix.
 
 With --output json there is one object on each line: {"path":…,"size_bytes":…}
 for a file, {"prefix":…} for a directory.`,
@@ -47,9 +47,9 @@ for a file, {"prefix":…} for a directory.`,
 		}
 		return errors.Join(l.print(entries), l.out.Flush())
 	})
-	cmd.Flags().BoolVarP(&long, "long", "l", false, "tier, size, time and version too")
+	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show tier, size, time and version")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "everything below, not only the next level")
-	cmd.Flags().Int64Var(&limit, "limit", 0, "end after `N` entries; 0: all")
+	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries; 0: all")
 	return cmd
 }
 

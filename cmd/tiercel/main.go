@@ -14,14 +14,14 @@ import (
 	"tiercel/cmd/tiercel/internal/transfer"
 )
 
-// Exit statuses of every verb.
+// Exit statuses of every command.
 const (
 	exitDone   = 0
 	exitFailed = 1
 	exitUsage  = 2
 )
 
-// app holds the standard streams and the environment of a verb.
+// app holds the standard streams and the environment of a command.
 type app struct {
 	stdin   io.Reader
 	stdout  io.Writer

@@ -168,10 +168,10 @@ func TestWorkersAndMaster_ThatThereIsNoMasterIsAnAnswer(t *testing.T) {
 		asked++
 		return clienttest.Fault{Status: 503, Code: "no_master"}
 	}
-	for i, verb := range []string{"workers", "master"} {
-		o := c.run(verb)
+	for i, subcommand := range []string{"workers", "master"} {
+		o := c.run(subcommand)
 		assert.Equal(t, exitFailed, o.status)
-		assert.Equal(t, "tiercel: "+verb+": injected (no_master, request r-1)\n", o.stderr)
+		assert.Equal(t, "tiercel: "+subcommand+": injected (no_master, request r-1)\n", o.stderr)
 		assert.Equal(t, i+1, asked, "asked once")
 	}
 }

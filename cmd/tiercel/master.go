@@ -13,11 +13,11 @@ import (
 )
 
 func (a *app) masterCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "master",
 		Short: "Show the master and the candidates to succeed it",
 		Long: `Shows the node that leads the cluster, since when, and the candidates to succeed it, ranked
-by health, licence, disk and room.`,
+by health, licence, disk and free space.`,
 		Example: "  tiercel master\n  tiercel master promote store-2",
 		Args:    wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {
@@ -43,11 +43,12 @@ by health, licence, disk and room.`,
 }
 
 func (a *app) promoteCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "promote WORKER",
-		Short: "Hand the lead to a worker, or say why not",
-		Long: `Hands the lead to a voter whose log has caught up, or says why it cannot. Writes under way
-wait for the new master and go on. 'tiercel master' lists the candidates.
+		Short: "Transfer leadership to a worker",
+		Long: `Transfers leadership to a voter whose log has caught up, or reports why it cannot.
+In-flight writes wait for the new master and then continue. 'tiercel master' lists the
+candidates.
 
 The worker stays master even if others rank higher, until it is unhealthy, its disk is slow
 or less than 5 % free, or another worker is promoted. To let the best worker lead again,

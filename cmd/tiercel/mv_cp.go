@@ -10,22 +10,22 @@ import (
 
 func (a *app) relocateCommand(isCopy bool) *command {
 	o := transfer.RelocateOptions{Copy: isCopy}
-	verb, does, third, past := "mv", "Move", "Moves", "moved"
+	subcommand, does, third, past := "mv", "Move", "Moves", "moved"
 	tier := "The tier stays as it is. "
 	if isCopy {
-		verb, does, third, past, tier = "cp", "Copy", "Copies", "copied", ""
+		subcommand, does, third, past, tier = "cp", "Copy", "Copies", "copied", ""
 	}
-	cmd := a.tenantVerb(&command{
-		Use:   verb + " FROM TO",
+	cmd := a.tenantCommand(&command{
+		Use:   subcommand + " FROM TO",
 		Short: does + " files on the server",
 		Long: fmt.Sprintf(`%s the file FROM to the path TO on the server; with -r everything below FROM,
 file by file. %sNothing is replaced unless --overwrite is given.
 
-A TO that ends in /, or below which files lie already, is a directory: the file FROM
-arrives in it under its own name. With -r a FROM that ends in / has no own name: what is below it goes directly into TO.`, third, tier),
+TO is a directory if it ends in / or already contains files: FROM is then placed in it under
+its base name. With -r, if FROM ends in /, its contents are placed directly in TO.`, third, tier),
 		Example: fmt.Sprintf(`  tiercel %[1]s /models/a.bin /models/b.bin
   tiercel %[1]s /models/a.bin /projects/x/
-  tiercel %[1]s -r /datasets/v1/ /datasets/old`, verb),
+  tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand),
 		Args: wantArgs(2, 2, "FROM and TO"),
 	}, func(c *command, r *remote, args []string) error {
 		o.Jobs = r.jobs

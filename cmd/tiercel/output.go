@@ -11,7 +11,7 @@ import (
 
 func addOutput(flags *pflag.FlagSet, output *string) {
 	flags.StringVarP(output, "output", "o", "table",
-		"`FORM` of the result: table or json; verbs that call a server also read TIERCEL_OUTPUT")
+		"`FORM` of the result: table or json; commands that call a server also read TIERCEL_OUTPUT")
 }
 
 func checkOutput(output string) error {

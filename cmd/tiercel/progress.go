@@ -23,25 +23,25 @@ func isTerminal(w io.Writer) bool {
 
 // watchProgress draws a bar on standard error if that is a terminal. stop ends
 // and removes it.
-func (a *app) watchProgress(quiet bool, verb string) (p transfer.Progress, stop func()) {
+func (a *app) watchProgress(quiet bool, action string) (p transfer.Progress, stop func()) {
 	if quiet || !isTerminal(a.stderr) {
 		return transfer.Silent{}, func() {}
 	}
-	b := newBar(a.stderr, verb)
+	b := newBar(a.stderr, action)
 	return b, b.finish
 }
 
 // bar draws the state of a transfer a few times a second. Workers only count.
 type bar struct {
-	verb                      string
+	action                    string
 	shown                     *progressbar.ProgressBar
 	files, done, bytes, moved atomic.Int64
 	end                       chan struct{}
 	drawn                     sync.WaitGroup
 }
 
-func newBar(w io.Writer, verb string) *bar {
-	b := &bar{verb: verb, end: make(chan struct{})}
+func newBar(w io.Writer, action string) *bar {
+	b := &bar{action: action, end: make(chan struct{})}
 	b.shown = progressbar.NewOptions64(-1, progressbar.OptionSetWriter(w), progressbar.OptionShowBytes(true),
 		progressbar.OptionUseIECUnits(true), progressbar.OptionClearOnFinish(), progressbar.OptionSetWidth(30),
 		progressbar.OptionShowCount(), progressbar.OptionSetPredictTime(true),
@@ -82,7 +82,7 @@ func (b *bar) Done() { b.done.Add(1) }
 
 // draw updates the bar, and ignores errors of the terminal.
 func (b *bar) draw() {
-	b.shown.Describe(fmt.Sprintf("%s %d/%d files", b.verb, b.done.Load(), b.files.Load()))
+	b.shown.Describe(fmt.Sprintf("%s %d/%d files", b.action, b.done.Load(), b.files.Load()))
 	moved := max(0, b.moved.Load())
 	if total := b.bytes.Load(); total > 0 && moved <= total {
 		b.shown.ChangeMax64(total + 1) // never full before finish: a full bar ends itself

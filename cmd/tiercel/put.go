@@ -14,25 +14,26 @@ func (a *app) putCommand() *command {
 		follow bool
 		force  bool
 	)
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "put SRC… DST",
 		Short: "Store files and whole directories",
 		Long: `Stores local files, or directories with everything below them, at the path DST.
 
-A DST that ends in / is a directory: each SRC arrives in it under its own name.
-Without the / it is the new name of the one SRC; a single file goes into DST if
-files lie below that already. A SRC that ends in / has no own name: its contents
-go directly into DST. The SRC "-" is standard input.
+A DST that ends in / is a directory: each SRC is stored in it under its base
+name. Otherwise DST is the new name of the one SRC, except that a single file is
+stored in DST if that already contains files. If SRC ends in /, its contents are
+stored directly in DST. The SRC "-" is standard input.
 
-Every file is verified by its checksum, and tried again when the server is busy
+Every file is verified by its checksum, and retried when the server is busy
 or the connection breaks, without being applied twice. Symlinks, pipes and devices
 are skipped unless they are named as SRC, or for symlinks --follow is given; empty
-directories leave nothing, because only files have paths.
+directories are not stored, because only files have paths.
 
-After Ctrl-C or a crash, give the same command again. Files that are stored with the
+After Ctrl-C or a crash, run the same command again. Files that are stored with the
 same size, time, mode and checksum are skipped, unless SRC is one single file. A file
-above 32 MiB goes on where it stopped; 'tiercel uploads' lists the unfinished ones.
-Modes and times are kept for 'tiercel get'. The content type follows from the name.`,
+above 32 MiB resumes where it stopped; 'tiercel uploads' lists the unfinished ones.
+Modes and times are kept for 'tiercel get'. The content type is derived from the
+name.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…

@@ -18,7 +18,7 @@ func nothingOf(q *api.Quota) bool {
 }
 
 func (a *app) quotaCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "quota",
 		Short: "Limit what tenants may store, and show their usage",
 		Long: `A quota limits the total size of a tenant's files with their metadata, and their number.
@@ -35,13 +35,13 @@ Without a subcommand, this lists all tenants.`,
 }
 
 func (a *app) listQuotasCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "list [TENANT]",
 		Short: "Show limits and usage of all tenants, or of one",
-		Long: `Shows every tenant that has files or a limit. If TENANT has neither, and no write under way,
-the exit status is 1. RESERVED is set aside for writes under way. FULL is when usage will
-reach the limit at its current trend; it is - if usage is not growing or the current master
-has too few samples.`,
+		Long: `Shows every tenant that has files or a limit. If TENANT has neither, and no write in flight,
+the exit status is 1. RESERVED is the space held for in-flight writes. FULL is when usage
+will reach the limit at its current trend; it is - if usage is not growing or the current
+master has too few samples.`,
 		Example: "  tiercel quota list\n  tiercel quota list research --output json",
 		Args:    wantArgs(0, 1, "one TENANT"),
 	}, func(c *command, r *remote, args []string) error {
@@ -110,7 +110,7 @@ func checkTenantArgument(tenant string) error {
 
 func (a *app) setQuotaCommand() *command {
 	var files int64
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "set TENANT [SIZE]",
 		Short: "Limit what a tenant may store",
 		Long: `Limits the bytes of a tenant's files together, their number (--files), or both. A limit that
@@ -140,16 +140,16 @@ files yet.`,
 		return a.printQuota(r, q, err)
 	})
 	cmd.Flags().Int64Var(&files, "files", 0,
-		"the most files, counting old versions, delete markers and parts of uploads")
+		"maximum number of files, counting old versions, delete markers and parts of uploads")
 	return cmd
 }
 
 func (a *app) removeQuotaCommand() *command {
 	var onlyFiles bool
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:     "remove TENANT",
-		Short:   "Take the limits of a tenant away",
-		Long:    "Takes the limits of a tenant away; its files stay. A tenant without one is left as it is.",
+		Short:   "Remove the limits of a tenant",
+		Long:    "Removes the limits of a tenant; its files stay. A tenant without one is left as it is.",
 		Example: "  tiercel quota remove research\n  tiercel quota remove research --files",
 		Args:    wantArgs(1, 1, "one TENANT"),
 	}, func(c *command, r *remote, args []string) (err error) {
@@ -193,11 +193,11 @@ func (a *app) printQuota(r *remote, q api.Quota, err error) error {
 }
 
 func (a *app) verifyQuotasCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "verify",
 		Short: "Add up every file and compare with the recorded usage",
-		Long: `Adds up the files of each tenant while the cluster goes on, and reports every tenant whose
-recorded usage differs. That is a fault, and the exit status is 1.`,
+		Long: `Adds up the files of each tenant while the cluster keeps serving, and reports every tenant
+whose recorded usage differs. That is a fault, and the exit status is 1.`,
 		Example: "  tiercel quota verify",
 		Args:    wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {

@@ -66,8 +66,8 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 		assert.Equal(t, exitUsage, c.run(wrong...).status, "%v", wrong)
 	}
 	assert.Len(t, c.server.Asked, 3, "nothing was asked of the server")
-	for _, verb := range []string{"list", "set", "remove", "verify"} {
-		assert.Contains(t, c.must("quota", verb, "--help"), "tiercel quota "+verb, "with an example")
+	for _, subcommand := range []string{"list", "set", "remove", "verify"} {
+		assert.Contains(t, c.must("quota", subcommand, "--help"), "tiercel quota "+subcommand, "with an example")
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	tiercel "tiercel/clients/go"
 )
 
-// startCommands returns the verbs that start a job.
+// startCommands returns the commands that start a job.
 func (a *app) startCommands() []*command {
 	return []*command{a.rebalanceCommand(), a.drainCommand(), a.scrubCommand()}
 }
@@ -16,9 +16,9 @@ func (a *app) rebalanceCommand() *command {
 	var dryRun bool
 	return a.startCommand(&command{
 		Use:   "rebalance",
-		Short: "Even out the workers, or say what would move",
-		Long: `Moves copies from fuller to emptier workers. It goes on in the background and gives
-way to clients; 'tiercel jobs' shows, pauses and cancels it.`,
+		Short: "Even out disk usage across the workers",
+		Long: `Moves copies from fuller to emptier workers. It runs in the background and yields
+to client traffic; 'tiercel jobs' shows, pauses and cancels it.`,
 		Example: `  tiercel rebalance --dry-run
   tiercel rebalance --limit 50MiB/s --watch`,
 	}, &dryRun, func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error) {
@@ -31,9 +31,9 @@ func (a *app) scrubCommand() *command {
 		Use:   "scrub",
 		Short: "Check every copy against its digest now",
 		Long: `Reads every copy on every worker and compares it with the digest in the log. A copy that
-differs is set aside, and a good one takes its place if one exists. The job lists the damage
-found; with --watch the exit status is then 1. Each worker reads its own copies, so --limit
-is for each of them.`,
+differs is quarantined, and replaced from an intact copy if one exists. The job lists the
+damage found; with --watch the exit status is then 1. Each worker reads its own copies, so
+--limit applies per worker.`,
 		Example: `  tiercel scrub
   tiercel scrub --limit 20MiB/s --watch`,
 	}, nil, func(ctx context.Context, conn *tiercel.Client, limit int64) (tiercel.Started, error) {
@@ -41,7 +41,7 @@ is for each of them.`,
 	})
 }
 
-// startCommand completes a verb that starts a job and takes no arguments. start sends the request; its limit is in
+// startCommand completes a command that starts a job and takes no arguments. start sends the request; its limit is in
 // bytes a second, 0: none was given. dryRun becomes the flag --dry-run; nil: the job has none.
 func (a *app) startCommand(
 	cmd *command, dryRun *bool,
@@ -52,7 +52,7 @@ func (a *app) startCommand(
 		limit string
 	)
 	cmd.Args = wantArgs(0, 0, "")
-	a.clientVerb(cmd, func(c *command, r *remote, _ []string) error {
+	a.clientCommand(cmd, func(c *command, r *remote, _ []string) error {
 		if err := w.check(); err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (a *app) startCommand(
 	})
 	w.addTo(cmd.Flags())
 	if dryRun != nil {
-		cmd.Flags().BoolVar(dryRun, "dry-run", false, "only say what would move")
+		cmd.Flags().BoolVar(dryRun, "dry-run", false, "only show what would move")
 	}
 	cmd.Flags().StringVar(&limit, "limit", "",
 		"at most this `RATE`, such as 50MiB/s, below the cluster's own limit; also applies to a running job")
@@ -80,12 +80,12 @@ func (a *app) drainCommand() *command {
 		w              watch
 		dryRun, cancel bool
 	)
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "drain WORKER",
-		Short: "Empty a worker, so that it can be taken away",
+		Short: "Empty a worker, so that it can be removed",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
-elsewhere. When it is empty 'tiercel workers remove' takes it out for good. --cancel lets it
-take new content again; moved copies do not move back.`,
+elsewhere. When it is empty, 'tiercel workers remove' removes it permanently. --cancel lets
+it accept new data again; moved copies do not move back.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
   tiercel drain store-2 --cancel`,
@@ -110,7 +110,7 @@ take new content again; moved copies do not move back.`,
 		return a.printResult(r.output, result, "%s takes new content again\n", args[0])
 	})
 	w.addTo(cmd.Flags())
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what would move, and what is in the way")
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "let it take new content again")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would move, and what blocks the drain")
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the drain, so that the worker accepts new data")
 	return cmd
 }

@@ -13,8 +13,8 @@ import (
 	"tiercel/cmd/tiercel/internal/atomicfile"
 )
 
-const recoverHelp = `For a cluster whose voters are all gone or have lost their log/; and, with --worker, for one
-node whose log is lost or damaged while the cluster goes on (see below).
+const recoverHelp = `Recovers a cluster whose voters are all gone or have lost their log/. With --worker, it
+recovers one node whose log is lost or damaged in a running cluster (see below).
 
 It first checks the logs in the given directories, and refuses if another way would lose less:
 - If a majority of the voters have their logs, start those voters. Nothing is lost.
@@ -24,24 +24,25 @@ It first checks the logs in the given directories, and refuses if another way wo
 
 While it runs, a cluster writes checkpoints of its catalog and a journal of all changes into
 volumes of tier 1 ('tiercel status' says how far behind they are at most, usually seconds).
-recover looks for them in the volumes of the directories it is given, puts the catalog
-together, and makes the first directory the only voter of a new log, one generation higher.
-A single node whose log has lost its end is recovered the same way; the rest of its log is used.
+recover looks for them in the volumes of the directories it is given, rebuilds the catalog, and
+makes the first directory the only voter of a new log, one generation higher. A single node
+whose log has lost its end is recovered the same way; the rest of its log is used.
 
-Deletes and renames hold as far as the journal goes. When the cluster runs again, it scans the
-volumes of each worker that joins, and stores later content under /lost+found/<generation>/,
-with its old path in the name and in X-Meta-Original-Path, even beyond a tenant's quota.
-'tiercel status' warns until the scan is complete.
+Deletes and renames are preserved up to the end of the journal. When the cluster runs again,
+it scans the volumes of each worker that joins, and stores later content under
+/lost+found/<generation>/, with its old path in the name and in X-Meta-Original-Path, even
+beyond a tenant's quota. 'tiercel status' warns until the scan is complete.
 
-Stop every node first: a node that still runs stops for good when it meets the recovered
-cluster. The recovered node does not contact the others; they join it. Name as many
-directories as you can reach from one machine: the journal is spread over volumes on several
-workers. Without --yes nothing is changed: it says what would happen, so that you can try
-several sets of directories. The status is then 0 when --yes would do it, 1 when it would refuse.
+Stop every node first: a node that still runs stops permanently when it contacts the recovered
+cluster. The recovered node does not contact the others; they join it. Name as many directories
+as you can reach from one machine: the journal is spread over volumes on several workers.
+Without --yes nothing is changed: it reports what would happen, so that you can try several
+sets of directories. The exit status is then 0 if --yes would succeed, and 1 if it would be
+refused.
 
-From a machine whose directory you cannot name, carry the pieces of checkpoint and journal
-over: 'tiercel recover --data-dir DIR --export FILE' there changes nothing, and --import
-FILE here reads them.
+If a directory is on another machine, transfer its checkpoint and journal pieces: run
+'tiercel recover --data-dir DIR --export FILE' there, which changes nothing, and pass
+--import FILE here.
 
 Afterwards start the first node, then the others with --join. Before a former voter that you
 could not name is started, make a worker of it:
@@ -103,8 +104,8 @@ func (a *app) recoverCommand() *command {
 	flags.StringArrayVar(&imports, "import", nil,
 		"read pieces from this `FILE` of another machine; may be given several times")
 	flags.BoolVar(&worker, "worker", false,
-		"only make workers of the directories: the cluster goes on without their logs, or was recovered elsewhere")
-	flags.BoolVar(&opt.DiscardLog, "discard-log", false, "set a log aside although it can be read to its end")
+		"only convert the directories to workers: the cluster runs without their logs, or was recovered elsewhere")
+	flags.BoolVar(&opt.DiscardLog, "discard-log", false, "quarantine a log even if it is fully readable")
 	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
 	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	addOutput(flags, &output)

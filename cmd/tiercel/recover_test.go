@@ -17,18 +17,18 @@ import (
 	"tiercel/store/vfs"
 )
 
-func TestRecover_ADirectoryThatIsNoneIsSaidForTheVerbThatWasCalled(t *testing.T) {
+func TestRecover_ADirectoryThatIsNoneIsSaidForTheCommandThatWasCalled(t *testing.T) {
 	nothing := filepath.Join(t.TempDir(), "nothing")
-	for line, verb := range map[string]string{
+	for line, subcommand := range map[string]string{
 		"recover": "recover", "recover --yes": "recover", "recover --worker --yes": "recover",
 		"recover --export x": "recover", "takeover": "take over",
 	} {
 		o := (&cli{t: t}).run(append(strings.Fields(line), "--data-dir", nothing)...)
 		assert.Equal(t, exitFailed, o.status, line)
 		assert.Contains(t, o.stderr, nothing+" is not the data directory of a node", line)
-		assert.Equal(t, verb == "take over", strings.Contains(strings.ToLower(o.stderr), "take over") ||
+		assert.Equal(t, subcommand == "take over", strings.Contains(strings.ToLower(o.stderr), "take over") ||
 			strings.Contains(o.stderr, "takeover"), "%s: %s", line, o.stderr)
-		assert.Equal(t, verb == "recover", strings.Contains(o.stderr, "recover"), "%s: %s", line, o.stderr)
+		assert.Equal(t, subcommand == "recover", strings.Contains(o.stderr, "recover"), "%s: %s", line, o.stderr)
 		assert.NoDirExists(t, nothing, "a question makes no directory")
 		assert.Empty(t, o.stdout, line)
 	}

@@ -9,15 +9,15 @@ import (
 )
 
 func (a *app) replicationCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "replication",
 		Short: "Show missing copies and replication lag by tier",
 		Long: `Shows, by tier, the volumes by state, the bytes of copies that are missing (debt), for how
 long, and how far followers are behind. An open volume takes writes; a sealed one does not.
 A retiring volume is being emptied by compaction. A degraded volume has fewer intact copies
 than its tier needs, and a job adds them. A stranded volume has no reachable intact copy,
-but one may come back. A lost volume is partly gone for good, or damaged in every copy.
-'tiercel replication files' lists the files concerned.`,
+but one may come back. A lost volume is partly missing permanently, or damaged in every
+copy. 'tiercel replication files' lists the files concerned.`,
 		Example: "  tiercel replication\n  tiercel replication --output json | jq '.tiers[].debt_bytes'",
 		Args:    wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {

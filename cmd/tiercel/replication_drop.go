@@ -19,7 +19,7 @@ const dropChecks = 64
 
 func (a *app) dropCommand() *command {
 	var yes bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "drop",
 		Short: "Delete the tier 3 files that cannot be read",
 		Long: `Shows the tier 3 files of all tenants that cannot be read. With --yes it deletes them

@@ -15,7 +15,7 @@ import (
 
 func (a *app) affectedCommand() *command {
 	var state string
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "files",
 		Short: "List the files that are unreadable or lost",
 		Long: `Lists the files of all tenants with content in a volume that 'tiercel replication'
@@ -25,9 +25,9 @@ counts as stranded or lost, by tenant and path. A file has the state of its wors
   damaged   every copy of its volume is damaged, or missing on its disk. If only some
             bytes flipped, the file may still be intact: get it to find out. The
             compaction job moves the intact files and names the others
-  lost      a piece is gone for good: delete the file, or store it again
+  lost      a piece is permanently lost: delete the file, or store it again
 
-The list comes from the catalog, so a worker counts as away only once the master has
+The list comes from the catalog, so a worker counts as down only once the master has
 noticed. With --output json there is one object on each line. 'tiercel replication drop'
 deletes the unreadable files of tier 3.`,
 		Example: `  tiercel replication files

@@ -17,7 +17,7 @@ func (a *app) restoreCommand() *command {
 	opt := recovery.Options{Random: rand.Reader}
 	cmd := &command{
 		Use:   "restore FILE --data-dir DIR",
-		Short: "Make a new node from a backup of the catalog",
+		Short: "Create a new node from a backup of the catalog",
 		Long: `Creates a node in DIR, which must be empty or absent. It belongs to the cluster in the
 backup FILE, one generation higher. Then:
 1. start that node, without --join;
@@ -25,7 +25,7 @@ backup FILE, one generation higher. Then:
    voter run this first, or its volumes are quarantined:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
    The workers' volumes are matched with the catalog;
-3. take workers out that never come back: 'tiercel workers remove WORKER', with --force
+3. remove workers that will not return: 'tiercel workers remove WORKER', with --force
    to give up the data that only they hold. New, empty nodes may join at any time.
 
 The catalog is as it was when the backup was made. For later changes this means:
@@ -33,14 +33,14 @@ The catalog is as it was when the backup was made. For later changes this means:
   beyond a tenant's quota. 'tiercel status' warns until then. If you can reach the old
   directories, 'tiercel recover --catalog FILE' also replays the journal, which keeps paths;
 - files deleted or moved later are there again, under their old names. If their content
-  is gone from every worker they are listed, and reading one answers 503, naming the
+  is gone from every worker they are listed, and reading one returns 503, naming the
   workers that should have it, or 500 when it is known to be lost: never other bytes.
   'tiercel replication' counts such volumes as stranded or lost, and 'tiercel replication
   files' lists what is in them.
 The restored cluster is the same cluster at a higher generation, so do not let it meet one
 that still serves. The new node does not contact old nodes. Both clusters run separately
 until --join or --discovery brings an old node and the new one together. But every member of
-the old log that sees the higher generation stops for good, as after a takeover. So a single
+the old log that sees the higher generation stops permanently, as after a takeover. So a single
 old worker that joins stops the whole old cluster. To only inspect a backup, start the node
 where no old node can reach it, without --join and --discovery, and discard its directory
 afterwards.`,

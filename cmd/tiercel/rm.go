@@ -4,7 +4,7 @@ import "tiercel/cmd/tiercel/internal/transfer"
 
 func (a *app) rmCommand() *command {
 	var o transfer.RemoveOptions
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "rm PATH…",
 		Short: "Delete files",
 		Long: `Deletes files; with -r everything below each PATH too. A path that is not there is

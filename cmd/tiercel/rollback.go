@@ -17,7 +17,7 @@ func (a *app) rollbackCommand() *command {
 		past   pastFlags
 		dryRun bool
 	)
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "rollback PATH (--at WHEN | --version N)",
 		Short: "Bring a file or directory back to an earlier state",
 		Long: `Restores the versions that PATH had at a moment, and deletes the files that were added

@@ -23,9 +23,9 @@ acknowledged, important data a moment later, rebuildable data has one copy on ch
 Start a node with 'tiercel server', or a local test cluster with 'tiercel dev'. Then put,
 get, ls, rm, mv and cp files. 'tiercel status' and 'tiercel workers' show the cluster's
 state, 'tiercel explain' shows where files go and why, and 'tiercel config' and
-'tiercel tier' change its settings. The verbs find the server by --server or TIERCEL_SERVER,
-and authenticate with --token or TIERCEL_TOKEN. They print tables, or JSON with --output
-json or TIERCEL_OUTPUT=json.
+'tiercel tier' change its settings. Commands find the server through --server or
+TIERCEL_SERVER, and authenticate with --token or TIERCEL_TOKEN. They print tables, or JSON
+with --output json or TIERCEL_OUTPUT=json.
 
 Exit status: 0 done; 1 failed; 2 wrong usage or configuration. With --output json the reason
 is the last line of standard error, in the API's format:
@@ -35,31 +35,31 @@ it as text; --quiet omits them.`,
   tiercel put ./model /models/
   tiercel status --server http://127.0.0.1:8880
   tiercel config keys`,
-		Args: unknownVerb,
-		// For an unknown verb, report the verb and not its flags.
+		Args: unknownCommand,
+		// Report an unknown command instead of its unknown flags.
 		FParseErrWhitelist: cobra.FParseErrWhitelist{UnknownFlags: true},
 		SilenceErrors:      true,
 		SilenceUsage:       true,
-		RunE:               missingVerb,
+		RunE:               missingSubcommand,
 	}
 	root.SetIn(a.stdin)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	root.SetFlagErrorFunc(explainFlag)
-	a.addVerbs(root)
+	a.addCommands(root)
 	a.completeValues(root)
 	checkTopics(root)
 	return root
 }
 
-// addVerbs adds all verbs, in the groups that --help shows.
-func (a *app) addVerbs(root *command) {
-	group := func(title string, verbs ...*command) {
+// addCommands adds all commands, in the groups that --help shows.
+func (a *app) addCommands(root *command) {
+	group := func(title string, commands ...*command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, verb := range verbs {
-			verb.GroupID = title
+		for _, cmd := range commands {
+			cmd.GroupID = title
 		}
-		root.AddCommand(verbs...)
+		root.AddCommand(commands...)
 	}
 	group("Run", a.serverCommand(), a.initCommand(), a.devCommand())
 	group("Work with files", a.putCommand(), a.getCommand(), a.lsCommand(), a.rmCommand(), a.relocateCommand(false),
@@ -105,12 +105,13 @@ func explainFlag(c *command, err error) error {
 func wantArgs(least, most int, names string) cobra.PositionalArgs {
 	return func(c *command, args []string) error {
 		switch {
-		case len(args) > max(0, most) && most >= 0 && c.HasAvailableSubCommands() && nearVerb(c, args[0]) != "":
+		case len(args) > max(0, most) && most >= 0 && c.HasAvailableSubCommands() &&
+			nearestSubcommand(c, args[0]) != "":
 			return fmt.Errorf("unknown command %q for %q; did you mean %s?", args[0], c.CommandPath(),
-				nearVerb(c, args[0]))
+				nearestSubcommand(c, args[0]))
 		case most == 0 && len(args) > 0 && c.HasAvailableSubCommands():
 			return fmt.Errorf("unknown command %q for %q; there are %s", args[0], c.CommandPath(),
-				strings.Join(verbsOf(c), ", "))
+				strings.Join(subcommandsOf(c), ", "))
 		case most == 0 && len(args) > 0:
 			return fmt.Errorf("%q is unexpected: no arguments are taken", args[0])
 		case len(args) < least:
@@ -122,7 +123,7 @@ func wantArgs(least, most int, names string) cobra.PositionalArgs {
 	}
 }
 
-// checkTopics makes help for an unknown verb a usage error.
+// checkTopics makes help for an unknown command a usage error.
 func checkTopics(root *command) {
 	root.InitDefaultHelpCmd()
 	for _, help := range root.Commands() {
@@ -144,21 +145,21 @@ func checkTopics(root *command) {
 }
 
 func noTopic(c *command, word string) error {
-	near := nearVerb(c, word)
+	near := nearestSubcommand(c, word)
 	switch {
 	case near != "":
-		return fmt.Errorf("there is no verb %q below '%s'; did you mean %s?", word, c.CommandPath(), near)
+		return fmt.Errorf("there is no subcommand %q of '%s'; did you mean %s?", word, c.CommandPath(), near)
 	case !c.HasAvailableSubCommands():
-		return fmt.Errorf("there is no verb %q: '%s' has none below it", word, c.CommandPath())
+		return fmt.Errorf("there is no subcommand %q: '%s' has none", word, c.CommandPath())
 	}
-	return fmt.Errorf("there is no verb %q below '%s'; there are %s", word, c.CommandPath(),
-		strings.Join(verbsOf(c), ", "))
+	return fmt.Errorf("there is no subcommand %q of '%s'; there are %s", word, c.CommandPath(),
+		strings.Join(subcommandsOf(c), ", "))
 }
 
-// nearVerb is the verb below c that word probably stands for.
-func nearVerb(c *command, word string) string { return config.Nearest(word, verbsOf(c)) }
+// nearestSubcommand returns the subcommand of c that is most similar to word, or "".
+func nearestSubcommand(c *command, word string) string { return config.Nearest(word, subcommandsOf(c)) }
 
-func verbsOf(c *command) (names []string) {
+func subcommandsOf(c *command) (names []string) {
 	for _, below := range c.Commands() {
 		if below.IsAvailableCommand() {
 			names = append(names, below.Name())

@@ -24,21 +24,21 @@ func (a *app) serverCommand() *command {
 	cmd := &command{
 		Use:   "server",
 		Short: "Run a node",
-		Long: `Runs one node until SIGTERM or SIGINT ends it cleanly; a second signal ends it at
-once. When it can serve it prints one line to standard output:
+		Long: `Runs one node until SIGTERM or SIGINT shuts it down cleanly; a second signal
+stops it immediately. When it is ready, it prints one line to standard output:
 
   ready http=<host:port> rpc=<host:port> node=<id> s3=<host:port>
 
 Logs go to standard error. Every flag is also an environment variable (--data-dir is
 TIERCEL_DATA_DIR) and a key of the YAML file named by --config (data-dir: /srv/tiercel);
-'tiercel config example' prints such a file. A flag wins over the environment, the
-environment over the file, the file over the default. Unknown names are refused, and all
-problems are reported at once. With --check nothing is started: the settings and the files
-that they name are checked, and the settings shown with where each comes from.
+'tiercel config example' prints such a file. Flags override the environment, which
+overrides the file. Unknown names are rejected, and all problems are reported together.
+--check validates the settings and the files they refer to, and shows each setting with
+its source, without starting the node.
 
 ` + auditIs + `
 
-Exit status: 0 ended as asked, or --check found nothing wrong; 1 failed; 2 the
+Exit status: 0 clean shutdown, or --check found nothing wrong; 1 failed; 2 the
 settings are wrong.`,
 		Example: `  tiercel server
   tiercel server --data-dir /srv/tiercel --disk-type nvme --capacity 500GiB
@@ -60,7 +60,7 @@ settings are wrong.`,
 		},
 	}
 	config.AddFlags(cmd.Flags())
-	cmd.Flags().BoolVar(&check, "check", false, "only check the settings, and show each with where it comes from")
+	cmd.Flags().BoolVar(&check, "check", false, "only check the settings, and show each with its source")
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "`FORM` of what --check shows: table or json")
 	cmd.Flags().SortFlags = false
 	cmd.SetFlagErrorFunc(func(c *command, err error) error {

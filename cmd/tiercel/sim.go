@@ -50,7 +50,7 @@ Kinds of faults (--faults takes parts of these names, default all):
 	}
 	flags := c.Flags()
 	flags.Uint64Var(&f.seed, "seed", 1, "seed of the first run")
-	flags.Uint64Var(&f.runs, "runs", 1, "how many seeds, one after the other")
+	flags.Uint64Var(&f.runs, "runs", 1, "number of consecutive seeds to run")
 	flags.IntVar(&f.nodes, "nodes", 3, "nodes of the cluster, 1 to 50")
 	flags.IntVar(&f.clients, "clients", 4, "clients that write and read")
 	flags.IntVar(&f.ops, "operations", 25, "operations of each client")
@@ -129,7 +129,7 @@ func (a *app) simulate(f *simFlags) error {
 	return nil
 }
 
-// simulatedJSON writes one object for a seed, on a line of its own.
+// simulatedJSON writes the result for a seed as one line of JSON.
 func (a *app) simulatedJSON(seed uint64, out *simtest.Outcome, same bool) error {
 	err := a.printJSON(map[string]any{
 		"seed": seed, "hash": fmt.Sprintf("%016x", out.Hash), "deterministic": same, "events": out.Events,

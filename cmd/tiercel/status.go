@@ -17,7 +17,7 @@ import (
 type clusterStatus api.ClusterStatus
 
 func (a *app) statusCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "status",
 		Short: "Show the state of the cluster",
 		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,

@@ -12,9 +12,9 @@ import (
 // maxShown bounds how many failures a person is shown.
 const maxShown = 50
 
-// report prints the summary of a transfer, and returns errReported if anything failed. verb is in the past tense:
-// "stored". moved adds bytes and speed.
-func (a *app) report(r *remote, verb string, moved bool, s transfer.Summary) error {
+// report prints the summary of a transfer, and returns errReported if anything failed. action is in the past
+// tense: "stored". moved adds bytes and speed.
+func (a *app) report(r *remote, action string, moved bool, s transfer.Summary) error {
 	if r.output != "json" { // the JSON result includes the failures
 		a.showFailures(s)
 	}
@@ -25,7 +25,7 @@ func (a *app) report(r *remote, verb string, moved bool, s transfer.Summary) err
 	if r.output == "json" {
 		err = a.printJSON(s)
 	} else if !r.quiet {
-		_, err = fmt.Fprintln(a.stdout, sentence(verb, moved, s))
+		_, err = fmt.Fprintln(a.stdout, sentence(action, moved, s))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot write the result: %w", err)
@@ -77,8 +77,8 @@ func (a *app) notes(s transfer.Summary) {
 }
 
 // sentence is the summary for a person: "stored 3 files, 1.5 MiB in 0.2s (7.5 MB/s)".
-func sentence(verb string, moved bool, s transfer.Summary) string {
-	out := verb + " " + counted(int(s.Files), "file")
+func sentence(action string, moved bool, s transfer.Summary) string {
+	out := action + " " + counted(int(s.Files), "file")
 	if moved {
 		out += ", " + config.FormatBytes(s.Bytes)
 	}

@@ -19,24 +19,24 @@ func (a *app) takeoverCommand() *command {
 	)
 	cmd := &command{
 		Use:   "takeover --data-dir DIR [--yes]",
-		Short: "Make a stopped standby the master of its cluster, by hand",
-		Long: `For a cluster whose master is gone for good and which has no other voters: two nodes, or a
-cluster founded with --failover=false. Run it on the data directory of the standby (role
-learner in 'tiercel workers') while that node is stopped, then start the node as before. It
-also helps a cluster that has lost a majority of its voters for good: then run it on the
-voter whose log goes furthest, which 'tiercel recover' names. The other voters are given up,
-with the data that only they hold; the command reports how much that is. If their
+		Short: "Manually make a stopped standby the master of its cluster",
+		Long: `Use this if the master is permanently lost and there are no other voters: in a cluster of
+two nodes, or one bootstrapped with --failover=false. Run it on the data directory of the
+standby (role learner in 'tiercel workers') while that node is stopped, then start the node
+as before. It also works if a majority of the voters is permanently lost: then run it on the
+voter with the most complete log, which 'tiercel recover' reports. The other voters are
+given up, with the data that only they hold; the command reports how much that is. If their
 directories still exist, 'tiercel recover --discard-log' over all of them keeps their
 volumes.
 
-Without --yes it only says what would happen; the status is then 0 when it could be
-done, 1 when not.
+Without --yes it only reports what would happen; the exit status is then 0 if the
+takeover is possible, and 1 if not.
 
 The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
-newest writes of tiers 2 and 3 may not be. The old master must not run any more: until it
-meets the new generation it would go on as a second cluster. When it does meet it, it stops,
-keeps its data, and tells you to start it with --join: then its data is set aside in
-quarantine/ and it comes back as a new node.`,
+newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
+second cluster until it contacts the new generation. At that point it stops, keeps its data,
+and tells you to start it with --join. Its data is then moved to quarantine/ and it rejoins
+as a new node.`,
 		Example: `  tiercel takeover --data-dir /srv/tiercel
   tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
 		Args: wantArgs(0, 0, ""),
@@ -61,7 +61,7 @@ quarantine/ and it comes back as a new node.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
-	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are gone for good, and take over")
+	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost, and take over")
 	addOutput(flags, &output)
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) tierCommand() *command {
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "tier",
 		Short: "Show the tiers and change them",
 		Long: `Shows the three tiers: how many copies each keeps, when a write counts as stored, on which
@@ -27,7 +27,7 @@ to existing copies.`,
 }
 
 func (a *app) showTierCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "show [TIER]",
 		Short: "Show the tiers, or one",
 		Long: `Shows the tiers as they are now, defaults filled in, or only TIER: 1 (critical),
@@ -100,16 +100,15 @@ type tierFlags struct {
 
 func (a *app) setTierCommand() *command {
 	var f tierFlags
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "set TIER",
 		Short: "Change a tier",
-		Long: `Changes the fields that are given, and leaves the rest; the word default takes copies,
-min-copies and disk back to their defaults. Prefixes and suffixes replace the existing list,
-and an empty value clears it. A pattern that belongs to another tier must be removed there
-first.
+		Long: `Changes the fields that are given, and leaves the rest; the value default resets copies,
+min-copies or disk. Prefixes and suffixes replace the existing list, and an empty value
+clears it. A pattern that belongs to another tier must be removed there first.
 
-Files that lie in the tier stay in it; when it wants more or fewer copies, a job adapts
-them.`,
+Existing files stay in the tier. If the number of copies changes, a job adds or removes
+copies.`,
 		Example: `  tiercel tier set 1 --copies 3 --min-copies 2
   tiercel tier set 2 --copies default --disk ssd
   tiercel tier set 3 --prefix /tmp/ --prefix /cache/`,

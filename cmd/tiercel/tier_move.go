@@ -12,13 +12,14 @@ import (
 
 func (a *app) moveTierCommand() *command {
 	var recursive bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "move TIER PATH…",
-		Short: "Move files that are stored already to another tier",
+		Short: "Move existing files to another tier",
 		Long: `Moves each PATH to TIER: 1 (critical), 2 (important) or 3 (rebuildable). With -r every file
 whose path begins with PATH. The content is copied to volumes of that tier; versions and
 readers are not disturbed. Files that cannot be moved are reported, and the others are still
-moved. New files go by the table of prefixes, which 'tiercel tier set' changes.`,
+moved. The tier of new files is chosen by the prefix table, which 'tiercel tier set'
+changes.`,
 		Example: `  tiercel tier move 2 /models/old.bin
   tiercel tier move 3 -r /datasets/2024/`,
 		Args: wantArgs(2, -1, "TIER and at least one PATH"),

@@ -26,10 +26,10 @@ func addTokenFile(flags *pflag.FlagSet, file *string) {
 func (a *app) tokenCommand() *command {
 	cmd := &command{
 		Use:   "token",
-		Short: "Make and revoke the bearer tokens that a server asks for",
-		Long: `Works on the YAML file that 'tiercel server --auth-tokens FILE' reads. The file holds
-only hashes; a token is shown once, when it is made. Give the same file to every
-node: a server sees within seconds that it has changed, and needs no restart.
+		Short: "Create and revoke the bearer tokens that a server requires",
+		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads. The file holds
+only hashes; a token is shown once, when it is created. Give the same file to
+every node: servers reload it within seconds of a change, without a restart.
 
 A token has a role and is bound to one tenant or to the cluster:
 
@@ -56,7 +56,7 @@ The format of the file, which allows no other fields:
   tiercel server --auth-tokens tokens.yaml
   TIERCEL_TOKEN=tiercel_… tiercel status`,
 		Args: wantArgs(0, 0, ""),
-		RunE: missingVerb,
+		RunE: missingSubcommand,
 	}
 	cmd.AddCommand(a.createTokenCommand(), a.listTokensCommand(), a.revokeTokenCommand(), a.hashTokenCommand())
 	return cmd
@@ -70,9 +70,9 @@ func (a *app) createTokenCommand() *command {
 	)
 	cmd := &command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
-		Short: "Make a token, add its hash to the file and show it once",
-		Long: `Makes a random token, adds its hash to the file, which is created if needed, and prints the
-token alone to standard output. It cannot be shown again.
+		Short: "Create a token, add its hash to the file and show it once",
+		Long: `Generates a random token, adds its hash to the file, which is created if needed, and prints
+the token alone to standard output. It cannot be shown again.
 
 Only an admin token bound to the cluster can manage it. An admin token bound to a tenant has
 the rights of read-write.`,
@@ -191,8 +191,8 @@ func showToken(e *access.Entry) shownToken {
 func (a *app) listTokensCommand() *command {
 	var file, output string
 	cmd := &command{
-		Use: "list", Short: "Check a token file and show what is in it",
-		Long: `Reads the file as a server would, says everything that is wrong with it, and shows the
+		Use: "list", Short: "Check a token file and list its tokens",
+		Long: `Reads the file as a server would, reports all errors in it, and shows the
 tokens by name: their roles, what they are bound to and when they expire. It shows no
 secrets.`,
 		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
@@ -246,7 +246,7 @@ func (a *app) printTokens(list []shownToken) error {
 func (a *app) revokeTokenCommand() *command {
 	var file, output string
 	cmd := &command{
-		Use: "revoke NAME", Short: "Take a token out of the file; servers that read it refuse the token within seconds",
+		Use: "revoke NAME", Short: "Remove a token from the file; servers that read it reject the token within seconds",
 		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
 all of them, or the token stays valid on nodes with the old file. A node's audit log records
 the reload ('tiercel audit --action "reload tokens"') and later uses of the token
@@ -276,7 +276,7 @@ the reload ('tiercel audit --action "reload tokens"') and later uses of the toke
 
 func (a *app) hashTokenCommand() *command {
 	return &command{
-		Use: "hash", Short: "Read a token from standard input and print the hash that a token file wants",
+		Use: "hash", Short: "Read a token from standard input and print its hash for a token file",
 		Long: `Reads one token of the form that 'tiercel token create' makes from standard input and
 prints its hash, for token files that another tool writes.`,
 		Example: "  printf %s \"$TIERCEL_TOKEN\" | tiercel token hash",

@@ -18,7 +18,7 @@ import (
 	"tiercel/cluster/settings"
 )
 
-// tree lists every verb there is, those below others too.
+// tree returns all commands, including subcommands.
 func tree(t *testing.T) []*command {
 	t.Helper()
 	var out []*command
@@ -31,7 +31,7 @@ func tree(t *testing.T) []*command {
 	return out
 }
 
-func TestTree_EveryVerbSaysWhatItDoesAndShowsAnExample(t *testing.T) {
+func TestTree_EveryCommandSaysWhatItDoesAndShowsAnExample(t *testing.T) {
 	for _, c := range tree(t) {
 		assert.NotEmpty(t, c.Short, c.CommandPath())
 		assert.NotEmpty(t, c.Long, "%s has no Long", c.CommandPath())
@@ -40,8 +40,8 @@ func TestTree_EveryVerbSaysWhatItDoesAndShowsAnExample(t *testing.T) {
 	}
 }
 
-// exampleCall finds one call of tiercel in a line of an example, up to where the
-// shell or a comment goes on.
+// exampleCall finds one call of tiercel in a line of an example, up to the next
+// shell operator or comment.
 var exampleCall = regexp.MustCompile(`\btiercel ([^|&>#<)]*)`)
 
 // words of a line as a shell would split it, without escapes, which no example has.
@@ -75,9 +75,9 @@ func TestTree_EveryExampleIsACallThatIsUnderstood(t *testing.T) {
 	assert.Greater(t, tried, 50)
 }
 
-func TestTree_EveryVerbThatPrintsAResultTakesOutputJSON(t *testing.T) {
+func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	// Why the others do not: they run until they are stopped, what they print is a file or
-	// one word for a pipe, or they only name their verbs.
+	// one word for a pipe, or they only list their subcommands.
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
 		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
 		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start"}
@@ -93,7 +93,7 @@ func TestTree_EveryVerbThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	}
 }
 
-func TestTree_ASlipInAFlagOfAnyVerbIsWrongUsageWithTheNearest(t *testing.T) {
+func TestTree_ASlipInAFlagOfAnyCommandIsWrongUsageWithTheNearest(t *testing.T) {
 	for _, c := range tree(t) {
 		path := strings.Fields(c.CommandPath())[1:]
 		if !c.Runnable() || path[0] == "completion" {
@@ -113,7 +113,7 @@ func TestTree_ASlipInAFlagOfAnyVerbIsWrongUsageWithTheNearest(t *testing.T) {
 	}
 }
 
-func TestTree_ASlipInAVerbIsWrongUsageWithTheNearest(t *testing.T) {
+func TestTree_ASlipInACommandIsWrongUsageWithTheNearest(t *testing.T) {
 	for line, want := range map[string]string{
 		"stauts": "status", "workers shwo n-1": "show", "config ste a=1": "set", "config exmaple": "example",
 		"jobs puase 1": "pause",
@@ -243,7 +243,7 @@ func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
 	}
 }
 
-func TestVerbs_RefuseAVariableThatIsNearlyTheirs(t *testing.T) {
+func TestCommands_RefuseAVariableThatIsNearlyTheirs(t *testing.T) {
 	c := newCLI(t)
 	c.environ = []string{"TIERCEL_SEVER=http://127.0.0.1:1"}
 	o := c.run("status")
@@ -270,7 +270,7 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 	assert.Equal(t, "moved 1 file, 5 B, to tier 1; 0 were there already\n", c.must("tier", "move", "1", "/a/b"))
 	c.server.Say("POST /retier", clienttest.Answer{Status: 404, Body: "not_found"})
 	assert.Contains(t, c.run("tier", "move", "1", "/a/none").stderr, "tiercel: move to tier 1: ",
-		"in the words of the verb")
+		"in the words of the command")
 	for line, want := range map[string]string{
 		"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is not a path",
 		"tier move 1 /a/": "is not a path",

@@ -8,7 +8,7 @@ import (
 )
 
 func (a *app) uploadsCommand() *command {
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "uploads",
 		Short: "List unfinished uploads, or abort one",
 		Long: `Lists the uploads that were begun and not completed, for example by an interrupted
@@ -17,7 +17,7 @@ is removed (the setting uploads.expire_after_seconds). S3 clients list their own
 		Example: "  tiercel uploads",
 		Args:    wantArgs(0, 0, ""),
 	}, a.listUploads)
-	cmd.AddCommand(a.tenantVerb(&command{
+	cmd.AddCommand(a.tenantCommand(&command{
 		Use:     "abort UPLOAD",
 		Short:   "Abort an upload and free its space",
 		Long:    "Deletes the parts of an unfinished upload. A file that exists at its path stays as it is.",

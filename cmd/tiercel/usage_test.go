@@ -12,7 +12,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		line string
 		want string
 	}{
-		{"", "a verb is missing"},
+		{"", "a subcommand is missing"},
 		{"frobnicate", `unknown command "frobnicate"; there are actors, audit, `},
 		{"upload a.bin /models/", "did you mean put?\nTry 'tiercel put a.bin /models/', and see 'tiercel put --help'."},
 		{"cat /models/a", "did you mean get?\nTry 'tiercel get /models/a -', and see"},
@@ -122,14 +122,14 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"server --http 0.0.0.0:80 --tls-cert f --tls-key f", "without authentication (--auth-tokens FILE"},
 		{"server --rpc 0.0.0.0:80 --tls-cert f --tls-key f",
 			"without mutual TLS (--tls-cert, --tls-key and --tls-ca FILE"},
-		{"token", "a verb is missing"},
+		{"token", "a subcommand is missing"},
 		{"token create --name a --role root --cluster", `"root" is not one of read-only`},
 		{"token create --name a --role admin", "give either --tenant TENANT"},
 		{"token create --name a --role admin --cluster --tenant b", "or --cluster"},
 		{"token create --name a --role admin --cluster --expires yesterday", "nor a duration from now"},
 		{"token create --name a --role admin --cluster --expires 2001-01-01", "is over already"},
 		{"token revoke", "one NAME wanted"},
-		{"certs", "a verb is missing"},
+		{"certs", "a subcommand is missing"},
 		{"certs node", "one NAME wanted"},
 		{"certs node a/b", `the name "a/b" must be`},
 		{"certs node a --days 9999", "1 to 825 are allowed"},
@@ -164,16 +164,16 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 	}
 }
 
-func TestHelp_EveryVerbShowsAnExample(t *testing.T) {
+func TestHelp_EveryCommandShowsAnExample(t *testing.T) {
 	c := newCLI(t)
-	verbs := []string{"server", "put", "get", "ls", "rm", "mv", "cp", "status", "fsck", "version",
+	commands := []string{"server", "put", "get", "ls", "rm", "mv", "cp", "status", "fsck", "version",
 		"rebalance", "jobs", "drain", "scrub", "replication", "tier", "config", "explain", "token", "certs", "bench"}
 	overview := c.must("--help")
-	for _, verb := range verbs {
-		assert.Contains(t, overview, "\n  "+verb+" ")
-		help := c.must(verb, "--help")
-		assert.Contains(t, help, "Examples:\n  ", verb)
-		assert.Contains(t, help, "tiercel "+verb, verb)
+	for _, subcommand := range commands {
+		assert.Contains(t, overview, "\n  "+subcommand+" ")
+		help := c.must(subcommand, "--help")
+		assert.Contains(t, help, "Examples:\n  ", subcommand)
+		assert.Contains(t, help, "tiercel "+subcommand, subcommand)
 	}
 	assert.Contains(t, c.must("completion", "bash"), "tiercel")
 }

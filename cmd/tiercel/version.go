@@ -6,9 +6,9 @@ func (a *app) versionCommand() *command {
 	var output string
 	cmd := &command{
 		Use:   "version",
-		Short: "Show which build this is",
-		Long: `Shows the version of this program. It asks no server; 'tiercel workers --output json' has
-the versions of the nodes.`,
+		Short: "Show the version of this program",
+		Long: `Shows the version of this program. It works offline; 'tiercel workers --output json'
+shows the versions of the nodes.`,
 		Example: "  tiercel version\n  tiercel version --output json",
 		Args:    wantArgs(0, 0, ""),
 		RunE: func(*command, []string) error {

@@ -16,7 +16,7 @@ import (
 )
 
 func (a *app) versioningCommand() *command {
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "versioning",
 		Short: "Keep old versions of the files in a directory",
 		Long: `Shows which directories keep old versions. There, every write and delete keeps the version
@@ -64,7 +64,7 @@ func (a *app) setVersioningCommand(state string, cmd *command) *command {
 		cmd.Flags().StringVar(&keep, "keep", "",
 			"remove a replaced version after this `TIME`: 12h, 30d, or forever (default: as before; at first forever)")
 	}
-	return a.tenantVerb(cmd, func(c *command, r *remote, args []string) error {
+	return a.tenantCommand(cmd, func(c *command, r *remote, args []string) error {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(args[0], "/") + "/", State: state}
 		switch span, ok := parseSpan(keep); {
 		case !strings.HasPrefix(args[0], "/"):
@@ -102,7 +102,7 @@ func (a *app) printRules(list api.VersioningRules, output string) error {
 
 func (a *app) listVersionsCommand() *command {
 	var past pastFlags
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "ls PATH",
 		Short: "List the versions of a file, or of all files below a path",
 		Long: `Lists versions by path, newest first. STORED is when a version got its path; --at takes that
@@ -153,12 +153,13 @@ func printVersion(out io.Writer, v api.FileVersion, output string, first bool) e
 
 func (a *app) removeVersionCommand() *command {
 	var bypass bool
-	cmd := a.tenantVerb(&command{
+	cmd := a.tenantCommand(&command{
 		Use:   "rm PATH VERSION",
-		Short: "Delete one version of a file for good",
-		Long: `Deletes a version for good and frees its quota. If it was the newest, the version before it
-becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls' brings the file back.
-The directory can no longer be read as of a moment at which the deleted version was current.`,
+		Short: "Permanently delete one version of a file",
+		Long: `Permanently deletes a version and frees its quota. If it was the newest, the version before it
+becomes current. So deleting the newest line "deleted" of 'tiercel versioning ls' brings the
+file back. The directory can no longer be read as of a moment at which the deleted version was
+current.`,
 		Example: "  tiercel versioning rm /models/llm/config.json 134",
 		Args:    wantArgs(2, 2, "PATH and VERSION"),
 	}, func(c *command, r *remote, args []string) error {

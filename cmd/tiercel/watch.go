@@ -12,14 +12,14 @@ import (
 	tiercel "tiercel/clients/go"
 )
 
-// watch are the flags of a verb that can follow jobs to their end.
+// watch holds the flags of a command that can follow jobs to their end.
 type watch struct {
 	on    bool
 	every time.Duration
 }
 
 func (w *watch) addTo(flags *pflag.FlagSet) {
-	flags.BoolVarP(&w.on, "watch", "w", false, "follow it to its end: a bar on a terminal, else a line for each change")
+	flags.BoolVarP(&w.on, "watch", "w", false, "follow until it ends: a bar on a terminal, otherwise a line per change")
 	flags.DurationVar(&w.every, "every", time.Second, "with --watch: the polling interval")
 }
 
@@ -101,7 +101,7 @@ func readJobs(c *command, conn *tiercel.Client, id string) ([]job, error) {
 	return jobsOf(list.Jobs), err
 }
 
-// watchView shows jobs as they go on: a bar on a terminal, else lines.
+// watchView shows the progress of jobs: as a bar on a terminal, otherwise as lines.
 type watchView struct {
 	a           *app
 	json        bool

@@ -3,7 +3,7 @@ package main
 import "fmt"
 
 func (a *app) whoamiCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:     "whoami",
 		Short:   "Show what your token may do",
 		Long:    `Asks the server for the name, the role, the tenant and the expiry of the token that you use.`,

@@ -14,7 +14,7 @@ import (
 )
 
 // What the API says by its own names is said by those of the command line.
-func TestRefusals_NameVerbsAndFlags(t *testing.T) {
+func TestRefusals_NameCommandsAndFlags(t *testing.T) {
 	c := newCLI(t)
 	refusal := func(line string, status int, code, message string) {
 		c.server.Say(line, clienttest.Answer{Status: status, Body: code, Message: message})
@@ -90,8 +90,9 @@ func TestLicense_AFileThatIsNoneIsToldWithItsSize(t *testing.T) {
 	c := newCLI(t)
 	file := filepath.Join(t.TempDir(), "big")
 	require.NoError(t, os.WriteFile(file, make([]byte, 3<<20), 0o600))
-	for _, verb := range []string{"install", "verify"} {
-		assert.Contains(t, c.run("license", verb, file).stderr, "big has 3145728 bytes; a licence has at most 4096")
+	for _, subcommand := range []string{"install", "verify"} {
+		assert.Contains(t, c.run("license", subcommand, file).stderr,
+			"big has 3145728 bytes; a licence has at most 4096")
 	}
 	c.stdin = strings.Repeat("x", 10_000)
 	assert.Contains(t, c.run("license", "install", "-").stderr, "- has more than 4096 bytes")

@@ -32,17 +32,17 @@ func workersOf(list []api.Worker) []worker {
 
 func (a *app) workersCommand() *command {
 	var all bool
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "workers",
 		Short: "List the data workers of the cluster",
 		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
-learner or none), its disk, and how far its copies are behind. Names of workers, which other
-verbs take, are in the first column. After five seconds of silence, the state also shows for
-how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is degraded,
-unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may rejoin at any
-time. "unplanned" marks a worker that went down without a drain; a planned removal shows as
-draining, then left. While there is no master each node is asked whether it answers.
-Removed workers are shown only with --all or --output json.`,
+learner or none), its disk, and how far its copies are behind. The first column has the
+worker names that other commands take. After five seconds of silence, the state also shows
+for how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is
+degraded, unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may
+rejoin at any time. "unplanned" marks a worker that went down without a drain; a planned
+removal shows as draining, then left. While there is no master each node is asked whether it
+answers. Removed workers are shown only with --all or --output json.`,
 		Example: "  tiercel workers\n  tiercel workers show store-2\n" +
 			"  tiercel workers --output json | jq '.workers[].state'",
 		Args: wantArgs(0, 0, ""),
@@ -200,7 +200,7 @@ func (w *worker) lag() string {
 }
 
 func (a *app) showWorkerCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "show WORKER",
 		Short: "Show one worker with its volumes and recent changes of state",
 		Long: `Shows one worker, the volumes of which it has a copy, and when and why its state changed.
@@ -243,14 +243,14 @@ func (w *worker) print(out io.Writer) error {
 
 func (a *app) removeWorkerCommand() *command {
 	var force bool
-	cmd := a.clientVerb(&command{
+	cmd := a.clientCommand(&command{
 		Use:   "remove WORKER",
-		Short: "Take a worker out of the cluster for good",
-		Long: `Takes a worker out of the cluster for good: its id is refused from then on, and its process
-stops when it learns of the removal. Empty it first with 'tiercel drain'. The command is
-refused while the worker holds the only verified copy of any live data. --force removes it
-anyway and reports how much is lost. Shortages that the removal causes are printed as
-warnings.`,
+		Short: "Permanently remove a worker from the cluster",
+		Long: `Permanently removes a worker from the cluster: its id is rejected from then on, and its
+process stops when it learns of the removal. Empty it first with 'tiercel drain'. The
+command is refused while the worker holds the only verified copy of any live data. --force
+removes it anyway and reports how much is lost. Shortages that the removal causes are
+printed as warnings.`,
 		Example: "  tiercel workers remove store-2",
 		Args:    wantArgs(1, 1, "one WORKER"),
 	}, func(c *command, r *remote, args []string) error {

@@ -11,12 +11,13 @@ func brakeHolds(c *command, r *remote) (bool, error) {
 }
 
 func (a *app) releaseBrakeCommand() *command {
-	return a.clientVerb(&command{
+	return a.clientCommand(&command{
 		Use:   "release-brake",
-		Short: "Let mass repair go on although many workers are missing",
-		Long: `When many workers go missing at once, as when a network is cut, the storm brake holds repair
-back. 'tiercel status' then warns and says how much would move. If the workers are gone for
-good, this command lets repair continue. It changes nothing if the brake is not engaged.`,
+		Short: "Resume mass repair although many workers are missing",
+		Long: `When many workers go missing at the same time, as in a network partition, the storm brake
+pauses repair. 'tiercel status' then warns and shows how much data would move. If the
+workers are permanently lost, this command lets repair continue. It changes nothing if the
+brake is not engaged.`,
 		Example: "  tiercel status\n  tiercel workers release-brake",
 		Args:    wantArgs(0, 0, ""),
 	}, func(c *command, r *remote, _ []string) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// elsewhere maps the verbs of other tools to ours. ARGS stands for the given arguments.
+// elsewhere maps the commands of other tools to ours. ARGS stands for the given arguments.
 var elsewhere = map[string]string{
 	"upload": "put ARGS", "store": "put ARGS", "push": "put ARGS", "add": "put ARGS", "write": "put ARGS",
 	"sync":     "put ARGS",
@@ -34,8 +34,8 @@ var elsewhere = map[string]string{
 	"import": "restore ARGS",
 }
 
-// unknownVerb is the root command's Args function. It reports an unknown verb with a suggestion.
-func unknownVerb(c *command, args []string) error {
+// unknownCommand is the root command's Args function. It reports an unknown command with a suggestion.
+func unknownCommand(c *command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -46,16 +46,16 @@ func unknownVerb(c *command, args []string) error {
 	}
 	if line, known := elsewhere[strings.ToLower(word)]; known {
 		line = strings.Join(strings.Fields(strings.Replace(line, "ARGS", strings.Join(args[1:], " "), 1)), " ")
-		verb, _, _ := strings.Cut(line, " ")
+		subcommand, _, _ := strings.Cut(line, " ")
 		return &usageError{
-			err:  fmt.Errorf("unknown command %q; did you mean %s?", word, verb),
-			hint: fmt.Sprintf("Try 'tiercel %s', and see 'tiercel %s --help'.", line, verb),
+			err:  fmt.Errorf("unknown command %q; did you mean %s?", word, subcommand),
+			hint: fmt.Sprintf("Try 'tiercel %s', and see 'tiercel %s --help'.", line, subcommand),
 		}
 	}
-	if near := nearVerb(c, word); near != "" {
+	if near := nearestSubcommand(c, word); near != "" {
 		return fmt.Errorf("unknown command %q; did you mean %s?", word, near)
 	}
-	return fmt.Errorf("unknown command %q; there are %s", word, strings.Join(verbsOf(c), ", "))
+	return fmt.Errorf("unknown command %q; there are %s", word, strings.Join(subcommandsOf(c), ", "))
 }
 
 // explainValue explains a missing or invalid flag value. It returns nil for other errors.
