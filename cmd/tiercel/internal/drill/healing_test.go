@@ -2,6 +2,7 @@ package drill
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -208,15 +209,21 @@ func (h *healing) configure(patch string) {
 	}, patch, nil))
 }
 
-// victim is a node that is neither asked nor master.
-func (h *healing) victim() *procs.Node {
+// victim is a node that is neither asked nor master. It prefers one with a sealed volume that has other copies, because
+// the loss of tier 3 alone starts no repair.
+func (h *healing) victim() (fallback *procs.Node) {
 	m := masterOf(h.t, h.c)
 	for _, n := range slices.Backward(h.c.Nodes) {
-		if n != m && n != h.via {
+		if n == m || n == h.via {
+			continue
+		}
+		if slices.ContainsFunc(h.worker(n).VolumeList,
+			func(v volumeView) bool { return v.Tier != 3 && v.State == "sealed" }) {
 			return n
 		}
+		fallback = cmp.Or(fallback, n)
 	}
-	return nil
+	return fallback
 }
 
 // copied is what the jobs for a worker have moved together. Others may have jobs at any
