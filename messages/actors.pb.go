@@ -31,7 +31,7 @@ const (
 	ContentState_CONTENT_STATE_UNSPECIFIED ContentState = 0
 	ContentState_CONTENT_STRANDED          ContentState = 1 // no intact copy is reachable, one may come back
 	ContentState_CONTENT_DAMAGED           ContentState = 2 // every copy of its volume is damaged, most records of each may be good
-	ContentState_CONTENT_LOST              ContentState = 3 // gone for good
+	ContentState_CONTENT_LOST              ContentState = 3 // permanently lost
 )
 
 // Enum value maps for ContentState.
@@ -215,7 +215,7 @@ func (x *Envelope) GetTo() uint32 {
 	return 0
 }
 
-// One message of the bulk lane, which has a connection of its own.
+// One message of the bulk lane, which uses a dedicated connection.
 type BulkFrame struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`                                    // path of an actor of the receiver
@@ -5566,7 +5566,7 @@ func (x *FenceVolumeReply) GetReplicaGen() uint64 {
 
 // Makes a member's copy of a sealed volume match its row. The worker creates the copy, or adopts one of an older
 // replica_gen. It cuts off bytes beyond sealed_end, fetches missing bytes from the sources in order, and replies with
-// the digest. A full-length copy with a wrong digest is set aside and fetched again; replace means that the copy is
+// the digest. A full-length copy with a wrong digest is quarantined and fetched again; replace means that the copy is
 // known to be damaged. The order is idempotent. A copy of a newer replica_gen is left alone (conflict). For a job, the
 // worker requests bandwidth from repair before each fetch.
 type SettleVolume struct {
@@ -6784,8 +6784,8 @@ func (x *VerifyCopyReply) GetError() *Error {
 	return nil
 }
 
-// Checks every sealed copy of a worker against its digest, for a job. The reply comes at once with the progress, and
-// repair polls by repeating the order.
+// Checks every sealed copy of a worker against its digest, for a job. The worker replies immediately with its progress,
+// and repair polls by repeating the order.
 type ScrubCopies struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -7015,7 +7015,7 @@ type ReadExtent struct {
 	Extent        *Extent                `protobuf:"bytes,2,opt,name=extent,proto3" json:"extent,omitempty"`
 	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
-	Aside         bool                   `protobuf:"varint,5,opt,name=aside,proto3" json:"aside,omitempty"`                         // a copy that was set aside will do
+	Aside         bool                   `protobuf:"varint,5,opt,name=aside,proto3" json:"aside,omitempty"`                         // a quarantined copy is acceptable
 	WithName      bool                   `protobuf:"varint,120,opt,name=with_name,json=withName,proto3" json:"with_name,omitempty"` // the reply has the tenant, path and part from the record's header
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7676,7 +7676,7 @@ func (x *IAmHere) GetBoot() uint64 {
 type AskFounding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Founder       string                 `protobuf:"bytes,2,opt,name=founder,proto3" json:"founder,omitempty"` // the node with this id founds a cluster, unless it has one; empty: only a question
+	Founder       string                 `protobuf:"bytes,2,opt,name=founder,proto3" json:"founder,omitempty"` // id of the node that must bootstrap a cluster, unless it has one; empty: query only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7733,7 +7733,7 @@ type AskFoundingReply struct {
 	Dc            string                 `protobuf:"bytes,4,opt,name=dc,proto3" json:"dc,omitempty"`
 	ClusterId     string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // empty: the node belongs to no cluster
 	Join          []string               `protobuf:"bytes,6,rep,name=join,proto3" json:"join,omitempty"`                            // its --join
-	License       *LicenseRow            `protobuf:"bytes,7,opt,name=license,proto3" json:"license,omitempty"`                      // that a cluster of this founder would begin with
+	License       *LicenseRow            `protobuf:"bytes,7,opt,name=license,proto3" json:"license,omitempty"`                      // the initial licence if this node bootstraps the cluster
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8775,7 +8775,7 @@ type DescribeMasterReply struct {
 	EpochTerm       uint64                 `protobuf:"varint,6,opt,name=epoch_term,json=epochTerm,proto3" json:"epoch_term,omitempty"`
 	SinceUnixMs     int64                  `protobuf:"varint,7,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"`
 	Candidates      []*Candidate           `protobuf:"bytes,8,rep,name=candidates,proto3" json:"candidates,omitempty"`
-	Promoted        bool                   `protobuf:"varint,9,opt,name=promoted,proto3" json:"promoted,omitempty"` // by an operator: the lead is not given to a better candidate
+	Promoted        bool                   `protobuf:"varint,9,opt,name=promoted,proto3" json:"promoted,omitempty"` // by an operator: leadership is not transferred to a better candidate
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -9881,7 +9881,7 @@ type DescribeReplicationReply struct {
 	Header            *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Error             *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Tiers             []*TierReplication     `protobuf:"bytes,3,rep,name=tiers,proto3" json:"tiers,omitempty"`
-	PendingOperations uint64                 `protobuf:"varint,4,opt,name=pending_operations,json=pendingOperations,proto3" json:"pending_operations,omitempty"` // copies under way or wanted
+	PendingOperations uint64                 `protobuf:"varint,4,opt,name=pending_operations,json=pendingOperations,proto3" json:"pending_operations,omitempty"` // copies in progress or still needed
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -12619,7 +12619,7 @@ func (*TakeSnapshot) Descriptor() ([]byte, []int) {
 	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
-// Log -> catalog: finish the snapshot under way without pauses.
+// Log -> catalog: finish the current snapshot without pausing.
 type HurrySnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -12656,7 +12656,7 @@ func (*HurrySnapshot) Descriptor() ([]byte, []int) {
 	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
-// Catalog -> log -> senders of WantSnapshot, about once a second: the snapshot under way has made progress.
+// Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
 type SnapshotAdvanced struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -12857,7 +12857,7 @@ type RaftMessages struct {
 	To         uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
 	Node       string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
 	Messages   [][]byte               `protobuf:"bytes,6,rep,name=messages,proto3" json:"messages,omitempty"`
-	// What the sender knows about the log, so that a member that has lost a part of its own finds out.
+	// The sender's view of the log. It lets a member detect that it has lost part of its local log.
 	Term          uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`                                        // of the sender
 	Committed     uint64 `protobuf:"varint,8,opt,name=committed,proto3" json:"committed,omitempty"`                              // newest entry that the sender knows to be committed
 	CommittedTerm uint64 `protobuf:"varint,9,opt,name=committed_term,json=committedTerm,proto3" json:"committed_term,omitempty"` // term of that entry
@@ -13582,7 +13582,7 @@ type ChangeVoters struct {
 	Voters        []uint64               `protobuf:"varint,2,rep,packed,name=voters,proto3" json:"voters,omitempty"`
 	Learners      []uint64               `protobuf:"varint,3,rep,packed,name=learners,proto3" json:"learners,omitempty"`
 	Cause         string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
-	AllowFewer    bool                   `protobuf:"varint,5,opt,name=allow_fewer,json=allowFewer,proto3" json:"allow_fewer,omitempty"` // fewer voters than now: only for a node that leaves for good
+	AllowFewer    bool                   `protobuf:"varint,5,opt,name=allow_fewer,json=allowFewer,proto3" json:"allow_fewer,omitempty"` // fewer voters than now: only for a node that is leaving permanently
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

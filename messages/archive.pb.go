@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// One piece of the journal, as it lies in a record: entries of the log, contiguous.
+// One piece of the journal, as stored in a record: a contiguous range of log entries.
 type JournalSegment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
@@ -232,7 +232,7 @@ func (x *ReadLogReply) GetApplied() uint64 {
 }
 
 // Archive -> log: a catalog snapshot that includes index (0: what is applied now); answered by SnapshotTaken. If one is
-// under way, the answer names that one, which may be older.
+// in progress, the reply refers to that snapshot, which may be older.
 type WantSnapshot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -775,7 +775,7 @@ func (x *DescribeArchiveReply) GetStoredBytes() uint64 {
 	return 0
 }
 
-// Describes a part of the log that this node had and the cluster has lost. It is stored beside the files that were
+// Describes a part of the log that this node had and the cluster has lost. It is stored with the files that were
 // committed in that part (actors/recovery giveup.go), and shows which files that part removed.
 type LostPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -785,7 +785,7 @@ type LostPart struct {
 	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file that was there, ascending
 	Away          []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`               // committed in that part; their content is not on this node
 	Unsure        []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`           // removed by entries that are not known to be committed
-	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // made in that part: their copies are set aside
+	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
 	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

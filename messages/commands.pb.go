@@ -28,7 +28,7 @@ type ChangeVersion_Action int32
 
 const (
 	ChangeVersion_ACTION_UNSPECIFIED ChangeVersion_Action = 0
-	ChangeVersion_DELETE             ChangeVersion_Action = 1 // for good. If it was the newest, the one before it becomes current
+	ChangeVersion_DELETE             ChangeVersion_Action = 1 // permanent. If it was the newest, the previous one becomes current
 	ChangeVersion_RESTORE            ChangeVersion_Action = 2 // its content and attributes become a new current version; no bytes are copied
 	ChangeVersion_SET_META           ChangeVersion_Action = 3 // sets one hidden entry of its metadata; an empty value removes the entry
 	ChangeVersion_ROLL_BACK          ChangeVersion_Action = 4 // all of `steps` or none, at one moment. path and version_id are not used
@@ -90,7 +90,7 @@ type Command struct {
 	// Retry protection (docs/design.md "Retries"); 0: the command is idempotent by itself.
 	Session        uint64 `protobuf:"varint,3,opt,name=session,proto3" json:"session,omitempty"`
 	Sequence       uint64 `protobuf:"varint,4,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	LowWater       uint64 `protobuf:"varint,5,opt,name=low_water,json=lowWater,proto3" json:"low_water,omitempty"` // every sequence up to it is answered for good
+	LowWater       uint64 `protobuf:"varint,5,opt,name=low_water,json=lowWater,proto3" json:"low_water,omitempty"` // every sequence up to this one has a final response
 	ProposedUnixMs int64  `protobuf:"varint,6,opt,name=proposed_unix_ms,json=proposedUnixMs,proto3" json:"proposed_unix_ms,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"` // the client's, with PutFile and CommitUpload
 	Reserved       uint64 `protobuf:"varint,8,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // the write whose quota reservation this settles; never in the log
@@ -2748,7 +2748,7 @@ func (x *ChangeWorkerState) GetCause() string {
 	return ""
 }
 
-// Takes a worker out for good: LEFT. Refused (conflict, with details) while it is
+// Permanently removes a worker (state LEFT). Rejected (conflict, with details) while it is
 // the only verified holder of live bytes, unless forced: then those ranges are logged as lost.
 type RemoveWorker struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3033,7 +3033,7 @@ func (x *SetStormBrake) GetBrake() *StormBrake {
 }
 
 // First entry after a manual take-over: the generation grows, the fork id is new. Workers whose Raft id is among the
-// superseded have left: they held the log of the generation before, and their data is set aside if they return.
+// superseded have left: they held the log of the previous generation, and their data is quarantined if they return.
 type RaiseGeneration struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Generation    uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`

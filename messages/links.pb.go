@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Each queue is sent by a lane of its own, so that none of them delays another.
+// Each queue is sent over a dedicated lane, so that queues do not delay each other.
 type LinkQueue int32
 
 const (
@@ -921,7 +921,7 @@ func (x *LinkEntry) GetMovedStamp() *LinkStamp {
 	return nil
 }
 
-// LinkSite is what one cluster knows of its own end of a link.
+// LinkSite is a cluster's view of its local end of a link.
 type LinkSite struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Cluster         string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
@@ -1125,7 +1125,7 @@ type LinkWalk struct {
 	First         bool                   `protobuf:"varint,4,opt,name=first,proto3" json:"first,omitempty"`       // no walk has ended since the link was added or a cluster was recovered
 	After         string                 `protobuf:"bytes,5,opt,name=after,proto3" json:"after,omitempty"`        // path up to which it has come
 	StartedUnixMs int64                  `protobuf:"varint,6,opt,name=started_unix_ms,json=startedUnixMs,proto3" json:"started_unix_ms,omitempty"`
-	EndedUnixMs   int64                  `protobuf:"varint,7,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"` // 0: under way
+	EndedUnixMs   int64                  `protobuf:"varint,7,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"` // 0 while in progress
 	TotalBytes    uint64                 `protobuf:"varint,8,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	CheckedBytes  uint64                 `protobuf:"varint,9,opt,name=checked_bytes,json=checkedBytes,proto3" json:"checked_bytes,omitempty"`
 	CheckedFiles  uint64                 `protobuf:"varint,10,opt,name=checked_files,json=checkedFiles,proto3" json:"checked_files,omitempty"`
@@ -2260,7 +2260,7 @@ type LinkStatus struct {
 	CopyDoneBytes       uint64                 `protobuf:"varint,10,opt,name=copy_done_bytes,json=copyDoneBytes,proto3" json:"copy_done_bytes,omitempty"`
 	CopyTotalBytes      uint64                 `protobuf:"varint,11,opt,name=copy_total_bytes,json=copyTotalBytes,proto3" json:"copy_total_bytes,omitempty"`
 	CopyEtaMs           uint64                 `protobuf:"varint,12,opt,name=copy_eta_ms,json=copyEtaMs,proto3" json:"copy_eta_ms,omitempty"` // 0: done, or not known
-	Comparing           bool                   `protobuf:"varint,13,opt,name=comparing,proto3" json:"comparing,omitempty"`                    // a walk is under way or due
+	Comparing           bool                   `protobuf:"varint,13,opt,name=comparing,proto3" json:"comparing,omitempty"`                    // a walk is in progress or due
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }

@@ -125,7 +125,7 @@ func (VersioningState) EnumDescriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{1}
 }
 
-// LEFT is for good: the node id is refused from then on.
+// LEFT is permanent: the node id is rejected from then on.
 type WorkerState int32
 
 const (
@@ -405,7 +405,7 @@ type FileRow struct {
 	ContentType     string                 `protobuf:"bytes,9,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
 	Meta            map[string]string      `protobuf:"bytes,10,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	TierAsked       uint32                 `protobuf:"varint,11,opt,name=tier_asked,json=tierAsked,proto3" json:"tier_asked,omitempty"`          // 0: the path's default
-	FirstVersion    uint64                 `protobuf:"varint,12,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"` // the version id, if that is not `version`: the row was made current again, or retiered
+	FirstVersion    uint64                 `protobuf:"varint,12,opt,name=first_version,json=firstVersion,proto3" json:"first_version,omitempty"` // the version id, if that is not `version`: the row was restored as current, or retiered
 	RestoredFrom    uint64                 `protobuf:"varint,19,opt,name=restored_from,json=restoredFrom,proto3" json:"restored_from,omitempty"` // id of the old version whose content and attributes it has; 0: none
 	Versioned       bool                   `protobuf:"varint,13,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // written while versioning was enabled; otherwise S3 calls it the null version
 	DeleteMarker    bool                   `protobuf:"varint,14,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // stands for a deletion and has no content
@@ -880,7 +880,7 @@ func (x *ManifestRow) GetExtents() []*Extent {
 type VolumeMember struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	ReplicaGen    uint64                 `protobuf:"varint,2,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"` // from the log; stored beside the file
+	ReplicaGen    uint64                 `protobuf:"varint,2,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"` // from the log; stored next to the file
 	Verified      bool                   `protobuf:"varint,3,opt,name=verified,proto3" json:"verified,omitempty"`
 	Fenced        bool                   `protobuf:"varint,4,opt,name=fenced,proto3" json:"fenced,omitempty"`                        // fenced_end is known from the seal
 	FencedEnd     uint64                 `protobuf:"varint,5,opt,name=fenced_end,json=fencedEnd,proto3" json:"fenced_end,omitempty"` // intact and durable at the seal
@@ -2387,7 +2387,7 @@ type ClusterRow struct {
 	Settings                 *Settings              `protobuf:"bytes,17,opt,name=settings,proto3" json:"settings,omitempty"`
 	License                  *LicenseRow            `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"` // empty: none was ever installed, which is the level free
 	// Set by a recovery. A volume without a row whose id is in set_aside holds data that is newer than the recovered
-	// state. It is set aside, never deleted. A copy with a replica generation below adopt_below may be a forgotten
+	// state. It is quarantined, never deleted. A copy with a replica generation below adopt_below may be a forgotten
 	// member.
 	SetAside   []*VolumeRange `protobuf:"bytes,65,rep,name=set_aside,json=setAside,proto3" json:"set_aside,omitempty"`
 	AdoptBelow uint64         `protobuf:"varint,66,opt,name=adopt_below,json=adoptBelow,proto3" json:"adopt_below,omitempty"`
@@ -2670,7 +2670,7 @@ type LicenseRow struct {
 	Level              string                 `protobuf:"bytes,3,opt,name=level,proto3" json:"level,omitempty"` // free, standard, professional, enterprise
 	IssuedUnixMs       int64                  `protobuf:"varint,4,opt,name=issued_unix_ms,json=issuedUnixMs,proto3" json:"issued_unix_ms,omitempty"`
 	ExpiresUnixMs      int64                  `protobuf:"varint,5,opt,name=expires_unix_ms,json=expiresUnixMs,proto3" json:"expires_unix_ms,omitempty"`
-	MaxWorkers         uint64                 `protobuf:"varint,6,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`    // a limit of its own, below the level's; 0: the level's
+	MaxWorkers         uint64                 `protobuf:"varint,6,opt,name=max_workers,json=maxWorkers,proto3" json:"max_workers,omitempty"`    // per-licence limit, below the level's; 0 means the level's limit
 	Key                string                 `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`                                     // fingerprint of the public key
 	Development        bool                   `protobuf:"varint,8,opt,name=development,proto3" json:"development,omitempty"`                    // signed with the public development key
 	InstalledAt        uint64                 `protobuf:"varint,9,opt,name=installed_at,json=installedAt,proto3" json:"installed_at,omitempty"` // log index
@@ -3254,7 +3254,7 @@ func (x *JobRow) GetBytesPerSecond() uint64 {
 	return 0
 }
 
-// An item that could not be done; the job goes on without it.
+// An item that could not be processed. The job continues without it.
 type JobQuarantine struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -3315,7 +3315,7 @@ func (x *JobQuarantine) GetSinceUnixMs() int64 {
 	return 0
 }
 
-// StormBrake holds mass repair while too many workers are missing at once.
+// StormBrake pauses mass repair while too many workers are missing at the same time.
 type StormBrake struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Engaged        bool                   `protobuf:"varint,1,opt,name=engaged,proto3" json:"engaged,omitempty"`
