@@ -209,7 +209,7 @@ func (h *healing) configure(patch string) {
 	}, patch, nil))
 }
 
-// victim is a node that is neither asked nor master. It prefers one with a sealed volume that has other copies, because
+// victim is a node that is neither asked nor master. It prefers one with content that has other copies, because
 // the loss of tier 3 alone starts no repair.
 func (h *healing) victim() (fallback *procs.Node) {
 	m := masterOf(h.t, h.c)
@@ -218,7 +218,7 @@ func (h *healing) victim() (fallback *procs.Node) {
 			continue
 		}
 		if slices.ContainsFunc(h.worker(n).VolumeList,
-			func(v volumeView) bool { return v.Tier != 3 && v.State == "sealed" }) {
+			func(v volumeView) bool { return v.Tier != 3 && v.Total > mib }) {
 			return n
 		}
 		fallback = cmp.Or(fallback, n)
