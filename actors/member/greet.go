@@ -206,6 +206,7 @@ func (m *Member) follow(ctx *runtime.Context, r *messages.GreetReply) {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.CoordinatorPath), m.masterQuery())
 		return
 	}
+	ctx.Runtime().SetMaster(model.NodeID(r.Master))
 	m.master = &messages.MasterReady{
 		Node: r.Master, Address: address, EpochGeneration: r.EpochGeneration, EpochTerm: r.EpochTerm,
 	}

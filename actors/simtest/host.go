@@ -278,7 +278,7 @@ func (s *story) formed(n int) bool {
 		return false
 	}
 	nodes, _ := m.catalog.Workers()
-	held, wanted := 0, wantedVoters(n)
+	held, wanted := 0, s.wantedVoters(n)
 	if s.params.NoFailover {
 		wanted = min(n, 2)
 	}
@@ -292,8 +292,11 @@ func (s *story) formed(n int) bool {
 	return len(nodes) >= n && held >= wanted && settled
 }
 
-// wantedVoters is how many nodes hold the log: with two, one votes and one stands by.
-func wantedVoters(n int) int {
+// wantedVoters is how many of n nodes hold the log. Each machine has one; of two, one votes and one stands by.
+func (s *story) wantedVoters(n int) int {
+	if s.params.Nodes >= 7 { // two nodes on each machine
+		n = (n + 1) / 2
+	}
 	switch {
 	case n >= 5:
 		return 5

@@ -165,7 +165,7 @@ func copyFile(from, to *vfs.MemFS, name string) error {
 func (h *host) votes() bool {
 	m := h.story.master()
 	return m != nil && m.conf != nil && h.data != nil && len(m.conf().VotersOutgoing) == 0 &&
-		len(m.conf().Voters) == wantedVoters(len(h.story.currentHosts())) &&
+		len(m.conf().Voters) == h.story.wantedVoters(len(h.story.currentHosts())) &&
 		slices.Contains(m.conf().Voters, h.data.Dir.Identity().RaftID)
 }
 

@@ -79,7 +79,9 @@ func TestStory_ARestoreKeepsNewerFilesUnderLostAndFound(t *testing.T) {
 		p.scanned()
 		p.requireAll(want)
 		p.requireFound(newer)
-		assert.Len(t, p.lostAndFound(), len(newer), "nothing from before the backup")
+		for _, found := range p.lostAndFound() { // a write that was retried on another volume is there twice
+			assert.Contains(t, found, "/newer-", "nothing from before the backup")
+		}
 		require.Empty(t, p.story.bad)
 	}
 }

@@ -95,6 +95,11 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 	}
 	w.until("the clusters form", func() bool { return w.a.formed(p.nodes) && (!p.link || w.b.formed(1)) })
 	if p.link {
+		for _, d := range p.dirs {
+			if d.retain != 0 && d.prefix == linkedDir { // otherwise the link holds locked files
+				w.b.must(d.setVersioning)
+			}
+		}
 		w.addLink()
 	}
 	for _, d := range p.dirs {
