@@ -19,15 +19,35 @@
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes
 // the changed ones back.
 //
-// Only one goroutine may use a catalog at a time. Read first: catalog.go (Apply), files.go, extents.go, sessions.go.
-// For old versions: versioning.go (the rules), versions.go, stamps.go and moments.go (time). For space: records.go and
-// pins.go. For lifecycle rules: deadlines.go and expiry.go.
+// Only one goroutine may use a catalog at a time. Read first: apply.go, file.go, file_extents.go, retry_sessions.go.
 //
-// It imports cluster/link (for links.go and link_*.go), cluster/lifecycle (what the rules mean for a file),
-// cluster/archive (for lostfound.go), cluster/lock (for locks.go),
-// cluster/compaction (which volumes are damaged), cluster/model, cluster/tier, cluster/license (what a licence allows;
-// it verifies no signature), cluster/quota (what a file counts), cluster/settings (which settings are shares),
-// cluster/upgrade (which version brought what), messages and store/kv. Its tests also import cluster/affected.
+// # Subjects
 //
-// events.go records what happened to the cluster, within the limits of cluster/events.
+// All rules change the same rows and caches within one log entry, so they share one package. The name of a file starts
+// with its subject. A test compares this table with the directory.
+//
+//	subject    files, after the prefix                what it decides
+//	apply      hash keys limits load proposals        how an entry reaches its rule, how rows are stored and hashed,
+//	           queries rejections rows validation     and how a rejection is worded
+//	retry      idempotency sessions                   whether a command repeats an earlier one
+//	cluster    events license settings                bootstrap, the master's epoch, the cluster version, what is licensed
+//	worker     jobs                                   which workers exist, their states, and the jobs that move their data
+//	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
+//	file       extents list                           whether a put, move or delete succeeds; what a listing returns
+//	upload     compose                                how staged extents or parts become one file
+//	version    gaps list locks rules timeline         which old versions are kept or locked, and which of them were
+//	           timestamps                             current at a given time
+//	lifecycle  deadlines eviction expiry expiry_v4    when files, versions and uploads expire or are evicted
+//	space      compaction compaction_v4 garbage pins  which records are live, and when a volume may be dropped
+//	           records tiers
+//	tenant     charges quotas survey                  what a file is charged, and whether it fits its tenant's quota
+//	link       dates feed read receive                which changes go to a linked cluster, and which are accepted from it
+//	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
+//	verify     rows                                   whether the state keeps the invariants above
+//
+// It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
+// cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,
+// cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
+// cluster/settings (which settings are shares), cluster/upgrade (which version brought what), messages and store/kv.
+// Its tests also import cluster/affected.
 package catalog
