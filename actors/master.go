@@ -24,38 +24,27 @@ func (t *tree) master(term uint64, election *messages.Election) runtime.Producer
 		child := func(at string, p runtime.Producer) master.Child {
 			return master.Child{Name: path.Base(at), Producer: p}
 		}
-		jobs := repair.Config{
-			Generation: generation, Term: term, Path: RepairPath, MasterPath: MasterPath, CatalogPath: CatalogPath,
-			CoordinatorPath: CoordinatorPath, WorkerPath: WorkerPath, ReconcileTick: t.opt.ReportEvery,
-			PlacementPath: PlacementPath,
-		}
+		jobs := repair.Config{Generation: generation, Term: term, ReconcileTick: t.opt.ReportEvery}
 		children := []master.Child{
-			child(PlacementPath, func() runtime.Actor { // first, so that no request to it is lost
-				return placement.New(placement.Config{MembershipPath: MembershipPath, CompareEvery: t.opt.ReportEvery})
+			child(messages.PlacementPath, func() runtime.Actor { // first, so that no request to it is lost
+				return placement.New(placement.Config{CompareEvery: t.opt.ReportEvery})
 			}),
-			child(CoordinatorPath, t.coordinator(term, election)),
-			child(MembershipPath, t.membership(term)),
-			child(RepairPath, func() runtime.Actor { return repair.New(jobs) }),
-			child(QuotasPath, func() runtime.Actor {
-				return quotas.New(quotas.Config{CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath})
+			child(messages.CoordinatorPath, t.coordinator(term, election)),
+			child(messages.MembershipPath, t.membership(term)),
+			child(messages.RepairPath, func() runtime.Actor { return repair.New(jobs) }),
+			child(messages.QuotasPath, func() runtime.Actor { return quotas.New() }),
+			child(messages.CompactionPath, func() runtime.Actor {
+				return compaction.New(compaction.Config{Generation: generation, Term: term})
 			}),
-			child(CompactionPath, func() runtime.Actor {
-				return compaction.New(compaction.Config{
-					Generation: generation, Term: term, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					WorkerPath: WorkerPath, RepairPath: RepairPath, GatewayPath: GatewayPath, VolumePath: volumePath,
-					PlacementPath: PlacementPath,
-				})
-			}),
-			child(ArchivePath, func() runtime.Actor {
+			child(messages.ArchivePath, func() runtime.Actor {
 				return archive.New(archive.Config{
 					Generation: generation, Term: term, ClusterID: string(t.data.Dir.Identity().ClusterID),
-					LogPath: LogPath, CatalogPath: CatalogPath, CoordinatorPath: CoordinatorPath,
-					VolumePath: volumePath, Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
+					Every: t.opt.ArchiveEvery, CheckpointAfter: t.opt.CheckpointAfter,
 				})
 			}),
 		}
 		if drive := t.opt.DriveLink; drive != nil {
-			children = append(children, child(LinkPath, func() runtime.Actor { return link.New(GatewayPath, drive) }))
+			children = append(children, child(messages.LinkPath, func() runtime.Actor { return link.New(drive) }))
 		}
 		return master.New(children, repair.NewSupervisor(jobs))
 	}
@@ -71,8 +60,6 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 			Version: opt.Worker.Version, Http: opt.Worker.Http, Incarnation: t.rt.Incarnation(), RaftId: id.RaftID,
 			MaxClusterVersion: uint64(opt.Knows),
 		},
-		LogPath: LogPath, CatalogPath: CatalogPath, WorkerPath: WorkerPath, MemberPath: MemberPath,
-		MembershipPath: MembershipPath, RepairPath: RepairPath, PlacementPath: PlacementPath, ArchivePath: ArchivePath,
 		Bootstrap: &messages.Bootstrap{
 			ClusterId: string(id.ClusterID), ReplicationFactor: opt.ReplicationFactor, Tiers: tier.DefaultRows(),
 			ClusterVersion: opt.Knows, IdempotencyKeysPerTenant: opt.IdempotencyKeys, Failover: opt.Failover,
@@ -88,9 +75,8 @@ func (t *tree) membership(term uint64) runtime.Producer {
 	id, opt := t.data.Dir.Identity(), t.opt
 	cfg := membership.Config{
 		Generation: id.Generation, Term: term, RaftID: id.RaftID,
-		LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath, CoordinatorPath: CoordinatorPath,
 		HeartbeatInterval: opt.HeartbeatInterval, BrakeShare: opt.BrakeShare, HandOverAfter: opt.HandOverAfter,
-		LicenseKeys: opt.LicenseKeys, PlacementPath: PlacementPath,
+		LicenseKeys: opt.LicenseKeys,
 	}
 	return func() runtime.Actor { return membership.New(cfg) }
 }

@@ -1,7 +1,6 @@
 package actors
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -90,32 +89,11 @@ func DefaultOptions() Options {
 	}
 }
 
-// The paths of the actors, the same on every node.
-const (
-	NodePath    = "node"
-	MemberPath  = NodePath + "/member"
-	LogPath     = NodePath + "/log"
-	CatalogPath = NodePath + "/catalog"
-	WorkerPath  = NodePath + "/worker"
-	GatewayPath = NodePath + "/gateway"
-	HistoryPath = NodePath + "/history"
-	MasterPath  = NodePath + "/master"
-
-	// The master's actors, each in a package of its name below actors/master.
-	CoordinatorPath = MasterPath + "/coordinator"
-	MembershipPath  = MasterPath + "/membership"
-	RepairPath      = MasterPath + "/repair"
-	CompactionPath  = MasterPath + "/compaction"
-	QuotasPath      = MasterPath + "/quotas"
-	ArchivePath     = MasterPath + "/archive"
-	PlacementPath   = MasterPath + "/placement"
-	LinkPath        = MasterPath + "/link"
-)
-
 // aliases are the paths that nodes before cluster version 7 use. They can go when no upgrade starts from such a node.
 var aliases = map[string]string{
-	MembershipPath: MasterPath + "/controller", RepairPath: MasterPath + "/foreman", QuotasPath: MasterPath + "/bursar",
-	CompactionPath: MasterPath + "/compactor", ArchivePath: MasterPath + "/archivist",
+	messages.MembershipPath: "node/master/controller", messages.RepairPath: "node/master/foreman",
+	messages.QuotasPath: "node/master/bursar", messages.CompactionPath: "node/master/compactor",
+	messages.ArchivePath: "node/master/archivist",
 }
 
 // Start spawns the tree of a node. The runtime's node and incarnation must be
@@ -126,10 +104,10 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}
-	return rt.SpawnRoot(NodePath, func() runtime.Actor {
+	return rt.SpawnRoot(messages.NodePath, func() runtime.Actor {
 		return node.New(node.Config{
 			Member: node.Child{Name: "member", Producer: t.member}, Children: append(t.children(), t.history()...),
-			Master: t.master, MemberPath: MemberPath,
+			Master: t.master,
 		})
 	})
 }
@@ -137,14 +115,16 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 // Discovered gives a started node the rpc addresses that discovery found. Call it periodically, because a node that is
 // still starting may miss the message. It is safe to call from any goroutine.
 func Discovered(rt runtime.Host, addresses []string) {
-	rt.System().Root.Send(rt.Local(MemberPath), &messages.DiscoveredPeers{Addresses: addresses})
+	rt.System().Root.Send(rt.Local(messages.MemberPath), &messages.DiscoveredPeers{Addresses: addresses})
 }
 
 // MemberAt returns the member actor of the node at an rpc address.
-func MemberAt(rt runtime.Runtime, address string) *actor.PID { return rt.PeerAt(address, MemberPath) }
+func MemberAt(rt runtime.Runtime, address string) *actor.PID {
+	return rt.PeerAt(address, messages.MemberPath)
+}
 
 // Log returns the log actor of this node.
-func Log(rt runtime.Runtime) *actor.PID { return rt.Local(LogPath) }
+func Log(rt runtime.Runtime) *actor.PID { return rt.Local(messages.LogPath) }
 
 // tree holds the dependencies of a node's actors.
 type tree struct {
@@ -164,9 +144,7 @@ func (o *Options) masterInterval() time.Duration {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Path: MemberPath, NodePath: NodePath, GatewayPath: GatewayPath, WorkerPath: WorkerPath, LogPath: LogPath,
-		MembershipPath:  MembershipPath,
-		CoordinatorPath: CoordinatorPath, Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
+		Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
@@ -183,7 +161,6 @@ func (t *tree) children() []node.Child {
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
-				Path: CatalogPath, LogPath: LogPath, CoordinatorPath: CoordinatorPath,
 				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups,
 				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
@@ -191,17 +168,16 @@ func (t *tree) children() []node.Child {
 		{Name: "log", Producer: func() runtime.Actor {
 			return raftlog.New(raftlog.Config{
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
-				SnapshotEveryBytes: opt.SnapshotEveryBytes, Path: LogPath, CatalogPath: CatalogPath,
-				OwnerPath: NodePath, CoordinatorPath: CoordinatorPath, OpenWAL: data.openWAL,
-				ReadIndex: data.Lookups.SetReadIndex,
-				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
+				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
+				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 				MarkLog: data.Dir.MarkLog,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {
 			return worker.New(worker.Config{
-				Volumes: data.Volumes, Path: WorkerPath, CoordinatorPath: CoordinatorPath, RepairPath: RepairPath,
-				MemberPath: MemberPath, DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
+				Volumes: data.Volumes, Path: messages.WorkerPath, CoordinatorPath: messages.CoordinatorPath,
+				RepairPath: messages.RepairPath, MemberPath: messages.MemberPath,
+				DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
 				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
 				ReportEvery: opt.ReportEvery,
 				DiskBusy:    opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
@@ -211,10 +187,7 @@ func (t *tree) children() []node.Child {
 		{Name: "gateway", Producer: func() runtime.Actor {
 			lives++
 			return gateway.New(gateway.Config{
-				CoordinatorPath: CoordinatorPath, MembershipPath: MembershipPath, RepairPath: RepairPath,
-				QuotasPath: QuotasPath, ArchivePath: ArchivePath,
-				LogPath: LogPath, CatalogPath: CatalogPath, MemberPath: MemberPath,
-				VolumePath: volumePath, ShownDirectly: data.Lookups.Shown, Pins: &t.pins,
+				ShownDirectly: data.Lookups.Shown, Pins: &t.pins,
 				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})
@@ -226,12 +199,12 @@ func (t *tree) history() []node.Child {
 	if t.opt.Traffic == nil {
 		return nil
 	}
-	cfg := history.Config{Path: HistoryPath, MemberPath: MemberPath, GatewayPath: GatewayPath, Traffic: t.opt.Traffic}
+	cfg := history.Config{Traffic: t.opt.Traffic}
 	return []node.Child{{Name: "history", Producer: func() runtime.Actor { return history.New(cfg) }}}
 }
 
 // Catalog returns the catalog actor of a node.
-func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(CatalogPath) }
+func Catalog(rt runtime.Runtime) *actor.PID { return rt.Local(messages.CatalogPath) }
 
 // notices returns messages about this node for operators.
 func (t *tree) notices() (out []*messages.Warning) {
@@ -245,9 +218,4 @@ func (t *tree) notices() (out []*messages.Warning) {
 		out = append(out, t.opt.Notices()...)
 	}
 	return out
-}
-
-// volumePath returns the path of a volume's actor, which is the same on all members.
-func volumePath(volume, generation uint64) string {
-	return fmt.Sprintf("%s/volume/%d.%d", WorkerPath, volume, generation)
 }

@@ -16,9 +16,6 @@ import (
 
 // Config configures the catalog.
 type Config struct {
-	Path            string // of this actor, on every node
-	LogPath         string
-	CoordinatorPath string // receives the outcomes of commands that this node proposed
 	// ChunkBytes is how much of a snapshot is collected in one step. Writes are applied between steps, so they wait for
 	// at most one step.
 	ChunkBytes int
@@ -164,7 +161,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	ctx.Reply(&messages.EntriesApplied{Applied: c.cat.Applied()})
 	if len(done.Outcomes) > 0 {
 		done.Applied = c.cat.Applied()
-		ctx.Send(ctx.Runtime().Local(c.cfg.CoordinatorPath), done)
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
 	}
 	c.answerWaiting(ctx)
 }

@@ -239,7 +239,7 @@ func TestCatalog_AfterARestartItIsFedFromItsSnapshotWhateverTheLogStillSends(t *
 	before := m.status()
 
 	m.received = nil
-	m.node.Fail("catalog")
+	m.node.Fail(messages.CatalogPath)
 	r.until("it does not say where it stands", func() bool { _, ok := answer[*messages.CatalogLoaded](m); return ok })
 	loaded, _ := answer[*messages.CatalogLoaded](m)
 	assert.Equal(t, taken.Index, loaded.Applied)

@@ -56,7 +56,7 @@ func (c *Catalog) onInstallSnapshot(ctx *runtime.Context, m *messages.InstallSna
 
 func (c *Catalog) requestPiece(ctx *runtime.Context) {
 	f := c.fetch
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(f.req.Node), c.cfg.Path), &messages.FetchSnapshot{
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(f.req.Node), messages.CatalogPath), &messages.FetchSnapshot{
 		Header: &messages.Header{Request: f.number}, Index: f.req.Index, Offset: f.offset,
 	})
 }
@@ -152,22 +152,20 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		c.installFailed(ctx, m.state.err)
 		return
 	}
+	c.fetch = nil
 	if from := c.replacedFrom(m.state); from != 0 {
-		c.fetch = nil
-		ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from,
-			Error: messages.FromError(
-				model.Errorf(model.CodeStaleEpoch, "install snapshot",
-					"the master's log continues at entry %d without the entries committed here, "+
-						"up to entry %d of term %d",
-					from, c.cat.Applied(), c.term))})
+		err := model.Errorf(model.CodeStaleEpoch, "install snapshot",
+			"the master's log continues at entry %d without the entries committed here, up to entry %d of term %d",
+			from, c.cat.Applied(), c.term)
+		ctx.Send(ctx.Runtime().Local(messages.LogPath),
+			&messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from, Error: messages.FromError(err)})
 		return
 	}
-	c.fetch = nil
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {
 		c.takeOver(ctx, m.state)
 		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.req.Node)
 	}
-	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), &messages.SnapshotInstalled{Index: f.req.Index})
+	ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.SnapshotInstalled{Index: f.req.Index})
 	c.answerWaiting(ctx)
 }
 
@@ -183,7 +181,7 @@ func (c *Catalog) replacedFrom(l *loaded) uint64 {
 func (c *Catalog) installFailed(ctx *runtime.Context, err error) {
 	index := c.fetch.req.Index
 	c.fetch = nil
-	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath),
+	ctx.Send(ctx.Runtime().Local(messages.LogPath),
 		&messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)})
 }
 

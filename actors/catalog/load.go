@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -44,15 +46,13 @@ func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
 		return &loaded{cat: rules.NewAs(ix, knows), ix: ix, conf: &raftpb.ConfState{}}
 	}
 	var first error
-	for i := len(indexes) - 1; i >= 0; i-- {
-		l := loadOne(fs, indexes[i], knows)
+	for _, index := range slices.Backward(indexes) {
+		l := loadOne(fs, index, knows)
 		if l.err == nil {
 			return l
 		}
-		log.Error("a catalog snapshot is damaged; trying the one before it", "index", indexes[i], "error", l.err)
-		if first == nil {
-			first = l.err
-		}
+		log.Error("a catalog snapshot is damaged; trying the one before it", "index", index, "error", l.err)
+		first = cmp.Or(first, l.err)
 	}
 	if first == nil {
 		first = model.Errorf(model.CodeCorrupt, "load catalog",
@@ -112,7 +112,7 @@ func (c *Catalog) onAttach(ctx *runtime.Context) {
 }
 
 func (c *Catalog) reportLoaded(ctx *runtime.Context) {
-	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.CatalogLoaded{
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
 	})
 }

@@ -49,7 +49,7 @@ func addLogMember(ctx *runtime.Context, out *messages.LogMembers, node string, r
 func (c *Catalog) sendLogMembers(ctx *runtime.Context, out *messages.LogMembers) {
 	cluster := c.cat.Cluster()
 	out.Generation, out.Fork, out.ClusterId = cluster.GetGeneration(), cluster.GetFork(), cluster.GetClusterId()
-	ctx.Send(ctx.Runtime().Local(c.cfg.LogPath), out)
+	ctx.Send(ctx.Runtime().Local(messages.LogPath), out)
 }
 
 // changesLogMembers reports whether a command other than RegisterWorker may change the membership.

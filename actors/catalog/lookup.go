@@ -29,11 +29,11 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		return
 	}
 	if c.cat != nil && len(c.conf.GetVoters()) == 0 {
-		c.refuseFor(ctx, m, model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
+		c.refuse(ctx, m, model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
 		return
 	}
 	if len(c.waiting) >= maxWaiting {
-		c.refuseFor(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
+		c.refuse(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
 			"too many lookups are waiting for the catalog to catch up"))
 		return
 	}
@@ -41,32 +41,22 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 }
 
 func (c *Catalog) answerWaiting(ctx *runtime.Context) {
-	if len(c.waiting) == 0 {
-		return
-	}
-	kept := c.waiting[:0]
-	for _, w := range c.waiting {
-		if c.cat.Applied() >= w.req.MinApplied {
+	c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool {
+		due := c.cat.Applied() >= w.req.MinApplied
+		if due {
 			c.answer(ctx, w.from, w.req)
-		} else {
-			kept = append(kept, w)
 		}
-	}
-	clear(c.waiting[len(kept):])
-	c.waiting = kept
+		return due
+	})
 }
 
-func (c *Catalog) refuseFor(ctx *runtime.Context, m *messages.Lookup, err error) {
-	c.refuse(ctx, ctx.Sender(), m, err)
-}
-
-func (c *Catalog) refuse(ctx *runtime.Context, to *actor.PID, m *messages.Lookup, err error) {
+func (c *Catalog) refuse(ctx *runtime.Context, m *messages.Lookup, err error) {
 	refusal := messages.FromError(err)
 	reply := &messages.LookupReply{Header: messages.ReplyHeader(m.Header)}
 	for _, item := range m.Items {
 		reply.Answers = append(reply.Answers, messages.RefusedAnswer(item, refusal))
 	}
-	ctx.SendBulk(to, reply)
+	ctx.ReplyBulk(reply)
 }
 
 func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) {

@@ -1,6 +1,9 @@
 package catalog
 
-import "time"
+import (
+	"maps"
+	"time"
+)
 
 // pinFor is how long a snapshot is kept after a piece of it was read, so that it is not deleted during a download.
 const pinFor = 30 * time.Second
@@ -24,11 +27,7 @@ func (p *pins) hold(index uint64, now time.Time) {
 }
 
 func (p *pins) sweep(now time.Time) {
-	for index, at := range *p {
-		if now.Sub(at) > pinFor {
-			delete(*p, index)
-		}
-	}
+	maps.DeleteFunc(*p, func(_ uint64, at time.Time) bool { return now.Sub(at) > pinFor })
 }
 
 // below returns the index of the oldest snapshot to keep: previous, or an older pinned one.

@@ -78,14 +78,14 @@ func (m *member) boot(rt runtime.Runtime) error {
 			}
 		})
 	}
-	for _, path := range []string{"log", "coordinator"} {
+	for _, path := range []string{messages.LogPath, messages.CoordinatorPath} {
 		if _, err := rt.SpawnRoot(path, listen); err != nil {
 			return err
 		}
 	}
-	_, err := rt.SpawnRoot("catalog", func() runtime.Actor {
+	_, err := rt.SpawnRoot(messages.CatalogPath, func() runtime.Actor {
 		return New(Config{
-			Knows: upgrade.Newest, Path: "catalog", LogPath: "log", CoordinatorPath: "coordinator", ChunkBytes: 100,
+			Knows: upgrade.Newest, ChunkBytes: 100,
 			Joined: m.joined, Direct: &m.direct,
 		})
 	})
@@ -117,7 +117,7 @@ func (r *rig) last() uint64 { return uint64(len(r.entries)) + snapshot.FirstInde
 // ask sends the catalog a message as its log does, which hears the answer.
 func (m *member) ask(msg proto.Message) {
 	host := m.node.Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Local("catalog"), msg, host.Local("log"))
+	host.System().Root.RequestWithCustomSender(host.Local(messages.CatalogPath), msg, host.Local(messages.LogPath))
 }
 
 // feed hands over the entries from one index to another.

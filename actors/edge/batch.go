@@ -2,6 +2,7 @@ package edge
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"hash/crc32"
@@ -28,15 +29,7 @@ func (c *Client) PutBatch(ctx context.Context, req *model.BatchRequest, answer B
 		client: c, ctx: ctx, req: req, from: credit.For(req.Size), answer: answer, denied: make(map[model.Tier]error),
 		paths: make(map[string]struct{}),
 	}
-	err := b.read()
-	// Items that were read before an error are still stored and answered.
-	if e := b.flush(); err == nil {
-		err = e
-	}
-	if e := b.awaitAll(); err == nil {
-		err = e
-	}
-	return err
+	return cmp.Or(b.read(), b.flush(), b.awaitAll()) // items that were read before an error are stored and answered
 }
 
 // batching is a batch on its way from the client to the gateway.
@@ -234,7 +227,10 @@ func (b *batching) buffer(class int) (*buffer, error) {
 // with it, so that items of the same path keep their order.
 func (b *batching) flush() (err error) {
 	if len(b.group.items) == 0 {
-		b.giveBack()
+		if b.group.buf != nil {
+			b.client.credit.release(b.group.buf)
+			b.group.buf = nil
+		}
 		return nil
 	}
 	for len(b.underWay) > 0 && err == nil && (!b.fits() || b.again()) {
@@ -272,14 +268,6 @@ func (b *batching) again() bool {
 	})
 }
 
-// giveBack releases the buffer of a group without items.
-func (b *batching) giveBack() {
-	if b.group.buf != nil {
-		b.client.credit.release(b.group.buf)
-		b.group.buf = nil
-	}
-}
-
 // puts returns the messages that store the items.
 func (g *group) puts(tenant string) []*messages.Put {
 	out := make([]*messages.Put, 0, len(g.items))
@@ -305,9 +293,7 @@ func (g *group) puts(tenant string) []*messages.Put {
 // awaitAll waits for all groups in flight.
 func (b *batching) awaitAll() (err error) {
 	for len(b.underWay) > 0 {
-		if e := b.await(); err == nil {
-			err = e
-		}
+		err = cmp.Or(err, b.await())
 	}
 	return err
 }
@@ -355,10 +341,8 @@ func (b *batching) await() error {
 			replies = replies[1:]
 		}
 	}
-	if g.buf != nil && finished {
-		b.client.credit.release(g.buf)
-	} else if g.buf != nil {
-		b.client.credit.abandon(g.buf)
+	if g.buf != nil {
+		b.client.credit.finish(g.buf, finished)
 	}
 	if stored {
 		return nil

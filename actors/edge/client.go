@@ -3,8 +3,6 @@ package edge
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -86,8 +84,7 @@ func ask[R proto.Message](ctx context.Context, c *Client, msg messages.Headed) (
 	}
 	r, ok := reply.(R)
 	if !ok {
-		return none, model.Errorf(model.CodeInternal, "ask", "%s",
-			fmt.Sprintf("the gateway answered %T to %T", reply, msg))
+		return none, model.Errorf(model.CodeInternal, "ask", "the gateway answered %T to %T", reply, msg)
 	}
 	return r, nil
 }
@@ -104,10 +101,7 @@ func (c *Client) outside() error {
 const noActorPause = 25 * time.Millisecond
 
 // noActor reports whether a request failed because there is no gateway at the moment.
-func noActor(err error) bool {
-	var e *model.Error
-	return errors.As(err, &e) && e.Details["reason"] == live.NoActor
-}
+func noActor(err error) bool { return model.ReasonOf(err) == live.NoActor }
 
 // Stat returns a file's row, or not_found. With withVolumes it adds the rows of the volumes that have the content.
 //

@@ -125,3 +125,12 @@ func (c *bodyCredit) release(b *buffer) {
 // abandon returns only the credit of a buffer that an actor may still read, because the outcome of its request is not
 // known. The garbage collector frees the memory.
 func (c *bodyCredit) abandon(b *buffer) { c.Release(b.tenant, b.from, int64(classes[b.class])) }
+
+// finish ends the use of a buffer that was sent to an actor. unused is false if that actor may still read it.
+func (c *bodyCredit) finish(b *buffer, unused bool) {
+	if unused {
+		c.release(b)
+	} else {
+		c.abandon(b)
+	}
+}

@@ -68,8 +68,8 @@ func startListening(t *testing.T) (*edge.Client, *live.Node) {
 		t.Fatal("the node does not get ready")
 	}
 	return edge.New(edge.Config{
-		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, actors.WorkerPath) },
-		Asker: rt.Edge(), Gateway: rt.Local(actors.GatewayPath), Volumes: data.Volumes, BodyCredit: 0,
+		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Asker: rt.Edge(), Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes, BodyCredit: 0,
 		StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" }, StatDirectly: data.Lookups.Stat,
 	}), rt
 }

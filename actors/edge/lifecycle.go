@@ -42,10 +42,8 @@ func (c *Client) LifecycleEffect(ctx context.Context, set *messages.SetLifecycle
 // checkMoves refuses rules that move files to a tier that is not licensed.
 func (c *Client) checkMoves(ctx context.Context, set *messages.SetLifecycle) error {
 	for _, rule := range set.Rules {
-		if tier := model.Tier(rule.MoveToTier); tier.Valid() {
-			if err := c.checkTier(ctx, tier); err != nil {
-				return err
-			}
+		if err := c.checkTier(ctx, model.Tier(rule.MoveToTier)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -45,21 +45,17 @@ func (l *localReads) end(slot int, now time.Time) {
 // hangs reports whether a read has waited for too long and no other read was answered lately. Once in each localPause
 // it returns false, so that one read tries the disk.
 func (l *localReads) hangs(now time.Time) bool {
-	at, waits := now.UnixNano(), false
+	at := now.UnixNano()
 	if at-l.ended.Load() < int64(localPause) {
 		return false
 	}
 	for i := range l.slots {
 		if began := l.slots[i].Load(); began != 0 && at-began > int64(localTimeout) {
-			waits = true
-			break
+			tried := l.tried.Load()
+			return at-tried < int64(localPause) || !l.tried.CompareAndSwap(tried, at)
 		}
 	}
-	if !waits {
-		return false
-	}
-	tried := l.tried.Load()
-	return at-tried < int64(localPause) || !l.tried.CompareAndSwap(tried, at)
+	return false
 }
 
 // pieces holds buffers for reads that may have to be abandoned.

@@ -262,11 +262,10 @@ func unreadable(e *messages.Extent, members []string, failed failures) error {
 	for _, node := range members {
 		err := failed[node]
 		all = append(all, fmt.Errorf("%s: %w", node, err))
-		var reason *model.Error
 		switch {
 		case model.CodeOf(err) == model.CodeCorrupt:
 			damaged = append(damaged, node)
-		case errors.As(err, &reason) && reason.Details[model.DetailReason] == model.ReasonBehind:
+		case model.ReasonOf(err) == model.ReasonBehind:
 			behind = append(behind, node)
 		default:
 			away = append(away, node)

@@ -166,8 +166,7 @@ func (p *putting) checkEnd() error {
 }
 
 func bodyError(err error) error {
-	var coded *model.Error
-	if errors.As(err, &coded) {
+	if _, coded := errors.AsType[*model.Error](err); coded {
 		return err
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -225,11 +224,7 @@ func (p *putting) sendPart(ctx context.Context) {
 		}
 		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
 		digest.Wait()
-		if err == nil && !r.BodyHeld {
-			p.client.credit.release(buf)
-		} else {
-			p.client.credit.abandon(buf)
-		}
+		p.client.credit.finish(buf, err == nil && !r.BodyHeld)
 		outcome <- err
 	}()
 }
@@ -268,7 +263,8 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 		reply, err = ask[*messages.PutReply](ctx, p.client, &messages.Put{
 			Header: &messages.Header{}, File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey,
 		})
-		p.done(err == nil && reply.Error == nil && !reply.BodyHeld)
+		p.client.credit.finish(p.buf, err == nil && reply.Error == nil && !reply.BodyHeld)
+		p.buf = nil
 	} else {
 		reply, err = p.finishUpload(ctx)
 	}
@@ -316,16 +312,6 @@ func (c *Client) complete(ctx context.Context, tenant, path string, reply *messa
 		reply.Placement = "unknown"
 	}
 	return reply
-}
-
-// done returns the last buffer. known is false if an actor may still read it.
-func (p *putting) done(known bool) {
-	if known {
-		p.client.credit.release(p.buf)
-	} else {
-		p.client.credit.abandon(p.buf)
-	}
-	p.buf = nil
 }
 
 // close returns the buffer of a put that ended early, and drops its upload.

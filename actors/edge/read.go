@@ -2,7 +2,6 @@ package edge
 
 import (
 	"context"
-	"errors"
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
@@ -64,16 +63,10 @@ func (c *Client) Copy(ctx context.Context, tenant, from, to string, overwrite bo
 	}
 	for tries := 1; ; tries++ {
 		reply, err := c.copyOnce(ctx, tenant, from, to, overwrite)
-		if tries == maxCopies || !sourceChanged(err) {
+		if tries == maxCopies || model.ReasonOf(err) != "source_changed" {
 			return reply, err
 		}
 	}
-}
-
-// sourceChanged reports whether a copy was refused because its source has another version by now.
-func sourceChanged(err error) bool {
-	var e *model.Error
-	return errors.As(err, &e) && e.Details[model.DetailReason] == "source_changed"
 }
 
 func (c *Client) copyOnce(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error) {

@@ -111,8 +111,8 @@ func startOn(
 	require.NoError(t, err)
 	n = &node{data: data}
 	n.Client = edge.New(edge.Config{
-		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, actors.WorkerPath) },
-		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(actors.GatewayPath), Volumes: data.Volumes,
+		Node: string(rt.Node()), Worker: func(id model.NodeID) *actor.PID { return rt.Peer(id, messages.WorkerPath) },
+		Asker: counting{rt.Edge(), &n.stats}, Gateway: rt.Local(messages.GatewayPath), Volumes: data.Volumes,
 		BodyCredit: credit, StepTimeout: stepIn, Ready: func() (bool, string) { return true, "" },
 	})
 	stopped := false

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -97,7 +96,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 	g.nextID++
 	g.beginReq, g.beginAt = g.nextID, ctx.Now()
 	m.Header = &messages.Header{Request: g.beginReq}
-	ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
+	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
 }
 
 // resolveTier sets the tier of o: the requested one, or else the tier of its path.
@@ -199,7 +198,7 @@ type target struct {
 
 // appendTo sends content to a volume's primary and watches it, so that the writes are retried immediately if it dies.
 func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRecords) {
-	pid := ctx.Runtime().Peer(model.NodeID(t.primary), g.cfg.VolumePath(t.volume, t.generation))
+	pid := ctx.Runtime().Peer(model.NodeID(t.primary), messages.VolumePath(t.volume, t.generation))
 	if key := pid.Address + "/" + pid.Id; g.watched[key] == 0 {
 		g.watched[key] = t.volume
 		ctx.Watch(pid)
@@ -229,7 +228,7 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 	case model.CodeInsufficientReplicas:
 		o.refusal = err // returned if the deadline passes
 	default:
-		if !hasReason(err, model.ReasonReclaiming) {
+		if model.ReasonOf(err) != model.ReasonReclaiming {
 			g.fail(ctx, o, err)
 			return false
 		}
@@ -259,7 +258,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 			retry = g.refused(ctx, o, err) || retry
 			continue
 		}
-		o.extent, o.durable, o.durableOn, o.inSync = item.Extent, item.Durable, item.DurableOn, item.InSync
+		o.extent, o.durableOn, o.inSync = item.Extent, item.DurableOn, item.InSync
 		g.to(ctx, o, inLane)
 		if g.atHead(o) {
 			ready = append(ready, o)
@@ -298,13 +297,13 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent
 		c.LowWater, c.Reserved = g.window.low, g.reservationEndedBy(o)
 		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
-			ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
+			ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
 			m, bytes = &messages.Commit{Header: &messages.Header{}}, messages.SizeAtMost(c)
 		}
 		m.Commands = append(m.Commands, c)
 	}
 	if len(m.Commands) > 0 {
-		ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), m)
+		ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
 	}
 }
 
@@ -337,14 +336,9 @@ func (g *Gateway) finishOrRetry(ctx *runtime.Context, o *op, result *messages.Co
 		g.finish(ctx, o, result, nil)
 	case model.CodeOf(err) == model.CodeVolumeSealed && o.content:
 		g.elsewhere(ctx, o)
-	case model.CodeOf(err) == model.CodeOutcomeUnknown && hasReason(err, "no_session"):
+	case model.CodeOf(err) == model.CodeOutcomeUnknown && model.ReasonOf(err) == "no_session":
 		g.sessionLost(ctx)
 	default:
 		g.finish(ctx, o, result, err)
 	}
-}
-
-func hasReason(err error, reason string) bool {
-	var e *model.Error
-	return errors.As(err, &e) && e.Details[model.DetailReason] == reason
 }

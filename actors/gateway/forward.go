@@ -146,15 +146,15 @@ func (g *Gateway) refuseForward(ctx *runtime.Context, f *forward, err error) {
 func (g *Gateway) pathOf(to messages.MasterActor) string {
 	switch to {
 	case messages.MasterActor_TO_REPAIR:
-		return g.cfg.RepairPath
+		return messages.RepairPath
 	case messages.MasterActor_TO_COORDINATOR:
-		return g.cfg.CoordinatorPath
+		return messages.CoordinatorPath
 	case messages.MasterActor_TO_QUOTAS:
-		return g.cfg.QuotasPath
+		return messages.QuotasPath
 	case messages.MasterActor_TO_ARCHIVE:
-		return g.cfg.ArchivePath
+		return messages.ArchivePath
 	case messages.MasterActor_TO_CATALOG:
-		return g.cfg.CatalogPath
+		return messages.CatalogPath
 	}
-	return g.cfg.MembershipPath
+	return messages.MembershipPath
 }

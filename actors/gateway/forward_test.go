@@ -29,23 +29,23 @@ type question struct {
 func questions() []question {
 	h := func() *messages.Header { return &messages.Header{} }
 	return []question{
-		{"membership", &messages.ListWorkers{Header: h()}},
-		{"membership", &messages.DescribeMaster{Header: h()}},
-		{"membership", &messages.PromoteWorker{Header: h()}},
-		{"membership", &messages.RemoveNode{Header: h()}},
-		{"membership", &messages.ReleaseBrake{Header: h()}},
-		{"repair", &messages.StartRebalance{Header: h()}},
-		{"repair", &messages.DrainWorker{Header: h()}},
-		{"repair", &messages.StartScrub{Header: h()}},
-		{"repair", &messages.ListJobs{Header: h()}},
-		{"repair", &messages.ChangeJob{Header: h()}},
-		{"repair", &messages.DescribeReplication{Header: h()}},
-		{"repair", &messages.ChangeTier{Header: h()}},
-		{"repair", &messages.ChangeSettings{Header: h()}},
-		{"coordinator", &messages.ExplainPlacement{Header: h()}},
-		{"quotas", &messages.ListQuotas{Header: h()}},
-		{"quotas", &messages.ChangeQuota{Header: h()}},
-		{"quotas", &messages.VerifyQuotas{Header: h()}},
+		{messages.MembershipPath, &messages.ListWorkers{Header: h()}},
+		{messages.MembershipPath, &messages.DescribeMaster{Header: h()}},
+		{messages.MembershipPath, &messages.PromoteWorker{Header: h()}},
+		{messages.MembershipPath, &messages.RemoveNode{Header: h()}},
+		{messages.MembershipPath, &messages.ReleaseBrake{Header: h()}},
+		{messages.RepairPath, &messages.StartRebalance{Header: h()}},
+		{messages.RepairPath, &messages.DrainWorker{Header: h()}},
+		{messages.RepairPath, &messages.StartScrub{Header: h()}},
+		{messages.RepairPath, &messages.ListJobs{Header: h()}},
+		{messages.RepairPath, &messages.ChangeJob{Header: h()}},
+		{messages.RepairPath, &messages.DescribeReplication{Header: h()}},
+		{messages.RepairPath, &messages.ChangeTier{Header: h()}},
+		{messages.RepairPath, &messages.ChangeSettings{Header: h()}},
+		{messages.CoordinatorPath, &messages.ExplainPlacement{Header: h()}},
+		{messages.QuotasPath, &messages.ListQuotas{Header: h()}},
+		{messages.QuotasPath, &messages.ChangeQuota{Header: h()}},
+		{messages.QuotasPath, &messages.VerifyQuotas{Header: h()}},
 	}
 }
 
@@ -75,14 +75,14 @@ func newForwardRig(t *testing.T) *forwardRig {
 	}
 	r.world.Client("here")
 	r.world.Client("there")
-	r.spawn("here", "gateway", func() runtime.Actor {
+	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
-			CoordinatorPath: "coordinator", MembershipPath: "membership", RepairPath: "repair", QuotasPath: "quotas",
-			LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
 			DefaultBudget: 2 * time.Second,
 		})
 	})
-	for _, path := range []string{"membership", "repair", "coordinator", "quotas"} {
+	for _, path := range []string{
+		messages.MembershipPath, messages.RepairPath, messages.CoordinatorPath, messages.QuotasPath,
+	} {
 		r.spawn("there", path, func() runtime.Actor {
 			return actorFunc(func(ctx *runtime.Context, msg any) {
 				m, ok := msg.(messages.Headed)
@@ -118,13 +118,13 @@ func (r *forwardRig) spawn(node, path string, producer runtime.Producer) {
 }
 
 // inject sends messages to the gateway.
-func (r *forwardRig) inject(messages ...proto.Message) {
+func (r *forwardRig) inject(all ...proto.Message) {
 	r.reported++
 	r.spawn("here", fmt.Sprint("teller-", r.reported), func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			if _, ok := msg.(*actor.Started); ok {
-				for _, m := range messages {
-					ctx.Send(ctx.Runtime().Local("gateway"), m)
+				for _, m := range all {
+					ctx.Send(ctx.Runtime().Local(messages.GatewayPath), m)
 				}
 			}
 		})
@@ -139,7 +139,7 @@ func (r *forwardRig) askThese(master *messages.MasterReady, questions []question
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			switch m := msg.(type) {
 			case *actor.Started:
-				to := ctx.Runtime().Local("gateway")
+				to := ctx.Runtime().Local(messages.GatewayPath)
 				if master != nil {
 					ctx.Send(to, master)
 				}

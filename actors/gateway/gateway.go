@@ -14,17 +14,7 @@ import (
 
 // Config configures the gateway.
 type Config struct {
-	// Paths, the same on every node.
-	CoordinatorPath string
-	MembershipPath  string
-	RepairPath      string
-	QuotasPath      string
-	ArchivePath     string
-	LogPath         string
-	CatalogPath     string
-	MemberPath      string
-	VolumePath      func(volume, generation uint64) string
-	Incarnation     uint64 // of the session; grows with each restart of this actor
+	Incarnation uint64 // of the session; grows with each restart of this actor
 	// Announced, if not nil, is called with whether this node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
 	// ShownDirectly, if not nil, returns the applied index of the newest lookup that bypassed this actor.
@@ -166,7 +156,7 @@ func (g *Gateway) onStarted(ctx *runtime.Context) {
 	// Start at a random id: replies to requests from before a restart of this actor may still arrive.
 	g.nextID = 1 + ctx.Rand()>>8<<4
 	g.announce("no master is known yet")
-	ctx.Request(ctx.Runtime().Local(g.cfg.MemberPath), &messages.MasterReady{})
+	ctx.Request(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{})
 	ctx.After(sweepEvery, sweepDue{})
 }
 
@@ -244,7 +234,7 @@ func (g *Gateway) openSession(ctx *runtime.Context) {
 	g.opening = ctx.Now()
 	g.nextID++
 	g.openID = g.nextID
-	ctx.Request(g.onMasterNode(ctx, g.cfg.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
+	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
 		Commands: []*messages.Command{{
 			Proposal: g.openID, ProposedUnixMs: ctx.WallClock().UnixMilli(),
 			Kind: &messages.Command_OpenSession{OpenSession: &messages.OpenSession{

@@ -111,7 +111,7 @@ func TestGateway_ASecondAnswerToItsSessionChangesNothing(t *testing.T) {
 func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T) {
 	r := newWriteRig(t)
 	var asked []*messages.ReadIndex
-	r.spawn("there", "log", func() runtime.Actor {
+	r.spawn("there", messages.LogPath, func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
 			if m, ok := msg.(*messages.ReadIndex); ok {
 				asked = append(asked, m)
@@ -132,8 +132,8 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 			}
 		})
 	}
-	r.spawn("there", "catalog", catalog)
-	r.spawn("here", "catalog", catalog)
+	r.spawn("there", messages.CatalogPath, catalog)
+	r.spawn("here", messages.CatalogPath, catalog)
 	stat := func() {
 		r.send(&messages.Stat{Header: &messages.Header{Request: 1, BudgetMs: 30_000}, Tenant: "default", Path: "/a"})
 	}

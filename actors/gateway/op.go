@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -39,7 +40,6 @@ type op struct {
 	appends  int // times the body was handed to a volume
 	extent   *messages.Extent
 	replicas []string
-	durable  bool
 	// durableOn lists the members that have fsynced the content; inSync lists all members that hold it.
 	durableOn, inSync []string
 	refusal           error // why the master last refused a volume
@@ -174,12 +174,7 @@ func (g *Gateway) fail(ctx *runtime.Context, o *op, err error) { g.finish(ctx, o
 
 // inOrder returns the ops sorted by id, so that the order of messages does not depend on map order.
 func (g *Gateway) inOrder() []*op {
-	ids := slices.Sorted(maps.Keys(g.ops))
-	ops := make([]*op, len(ids))
-	for i, id := range ids {
-		ops[i] = g.ops[id]
-	}
-	return ops
+	return slices.SortedFunc(maps.Values(g.ops), func(a, b *op) int { return cmp.Compare(a.id, b.id) })
 }
 
 // onSweep fails expired requests and retries steps that got no reply.

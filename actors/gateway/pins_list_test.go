@@ -21,7 +21,7 @@ func pinnedAfter(t *testing.T, pins []*messages.ReaderPin, volumes []uint64) (pi
 		_, err := world.Node("a").Runtime().SpawnRoot(path, func() runtime.Actor { return f })
 		require.NoError(t, err)
 	}
-	spawn("gateway", func(ctx *runtime.Context, msg any) {
+	spawn(messages.GatewayPath, func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.UpdatePin:
 			g.onUpdatePin(ctx, m)
@@ -32,7 +32,7 @@ func pinnedAfter(t *testing.T, pins []*messages.ReaderPin, volumes []uint64) (pi
 	spawn("reader", func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *actor.Started:
-			to := ctx.Runtime().Local("gateway")
+			to := ctx.Runtime().Local(messages.GatewayPath)
 			for _, p := range pins {
 				ctx.Request(to, &messages.UpdatePin{Header: &messages.Header{}, Pin: p})
 			}

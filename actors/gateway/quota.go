@@ -40,8 +40,7 @@ func (g *Gateway) strayGrant(ctx *runtime.Context, grant *messages.BeginGrant, o
 // reservationEndedBy returns the write whose quota reservation o's command ends, or 0. A put and the commit of an
 // upload end their reservation; a part does not.
 func (g *Gateway) reservationEndedBy(o *op) uint64 {
-	switch {
-	case o.upload == nil && o.reserved, o.upload != nil && !o.content && o.upload.reserved:
+	if o.upload == nil && o.reserved || o.upload != nil && !o.content && o.upload.reserved {
 		return o.write
 	}
 	return 0
@@ -62,6 +61,6 @@ func (g *Gateway) releaseQuota(ctx *runtime.Context, write uint64, reserved *boo
 		return
 	}
 	*reserved = false
-	ctx.Send(g.onMasterNode(ctx, g.cfg.CoordinatorPath),
+	ctx.Send(g.onMasterNode(ctx, messages.CoordinatorPath),
 		&messages.ReleaseQuota{Session: g.session, Writes: []uint64{write}})
 }

@@ -20,15 +20,14 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 	r := &forwardRig{t: t, world: world}
 	world.Client("here")
 	world.Client("there")
-	r.spawn("here", "gateway", func() runtime.Actor {
+	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
-			CoordinatorPath: "coordinator", LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
 			DefaultBudget: 2 * time.Second, QueueBytes: 1 << 20,
 		})
 	})
 	var begun []*messages.BeginItem
 	var released []*messages.ReleaseQuota
-	r.spawn("there", "coordinator", func() runtime.Actor {
+	r.spawn("there", messages.CoordinatorPath, func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			switch m := msg.(type) {
 			case *messages.Commit:
@@ -62,7 +61,7 @@ func TestQuota_WhatWasReservedForAWriteThatHasEndedIsReleased(t *testing.T) {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			switch m := msg.(type) {
 			case *actor.Started:
-				to := ctx.Runtime().Local("gateway")
+				to := ctx.Runtime().Local(messages.GatewayPath)
 				ctx.Send(to, master())
 				ctx.Request(to, &messages.Put{
 					Header: &messages.Header{Request: 1}, Body: []byte("abc"),

@@ -159,7 +159,7 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
 	g.reads.batch = b
 	b.trace(ctx)
-	ctx.Request(g.onMasterNode(ctx, g.cfg.LogPath), &messages.ReadIndex{Header: &messages.Header{Request: b.id}})
+	ctx.Request(g.onMasterNode(ctx, messages.LogPath), &messages.ReadIndex{Header: &messages.Header{Request: b.id}})
 }
 
 // flushUnchecked answers from the catalog of this node while there is no master, never from an index older than that of
@@ -184,18 +184,21 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	}
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: items, since: ctx.Now(), unchecked: true}
-	g.lookup(ctx, b, ctx.Runtime().Local(g.cfg.CatalogPath), max(1, g.reads.shown))
+	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), max(1, g.reads.shown))
 }
 
 // requeueReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
 // catalog while there is none.
-func (g *Gateway) requeueReads() {
-	if b := g.reads.batch; b != nil {
+func (g *Gateway) requeueReads() { g.requeueIf(func(b *readBatch) bool { return !b.unchecked }) }
+
+// requeueIf puts the reads of the batches in flight for which lost returns true back at the front of the queue.
+func (g *Gateway) requeueIf(lost func(*readBatch) bool) {
+	if b := g.reads.batch; b != nil && lost(b) {
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		g.reads.batch = nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.reads.lookups)) {
-		if b := g.reads.lookups[id]; !b.unchecked {
+		if b := g.reads.lookups[id]; lost(b) {
 			delete(g.reads.lookups, id)
 			g.reads.waiting = append(b.items, g.reads.waiting...)
 		}
@@ -227,7 +230,7 @@ func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) 
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		return
 	}
-	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, g.cfg.CatalogPath), m.Index)
+	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, messages.CatalogPath), m.Index)
 	g.flushReads(ctx)
 }
 
@@ -300,16 +303,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 
 // sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
-	if b := g.reads.batch; b != nil && now.Sub(b.since) >= stepTimeout {
-		g.reads.waiting = append(b.items, g.reads.waiting...)
-		g.reads.batch = nil
-	}
-	for _, id := range slices.Sorted(maps.Keys(g.reads.lookups)) {
-		if b := g.reads.lookups[id]; now.Sub(b.since) >= stepTimeout {
-			delete(g.reads.lookups, id)
-			g.reads.waiting = append(b.items, g.reads.waiting...)
-		}
-	}
+	g.requeueIf(func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout })
 	kept := g.reads.waiting[:0:0]
 	for _, r := range g.reads.waiting {
 		if now.After(r.deadline) {

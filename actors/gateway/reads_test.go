@@ -15,13 +15,13 @@ func TestReads_WithoutAMasterAreNoOlderThanAnyEarlierReply(t *testing.T) {
 	r := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{})}
 	r.world.Client("here")
 	var direct, asked uint64
-	r.spawn("here", "gateway", func() runtime.Actor {
+	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
-			CatalogPath: "catalog", MemberPath: "member", DefaultBudget: time.Minute,
+			DefaultBudget: time.Minute,
 			ShownDirectly: func() uint64 { return direct },
 		})
 	})
-	r.spawn("here", "catalog", func() runtime.Actor {
+	r.spawn("here", messages.CatalogPath, func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			if m, ok := msg.(*messages.Lookup); ok {
 				asked = m.MinApplied

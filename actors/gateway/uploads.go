@@ -18,7 +18,6 @@ import (
 // staged extents are always a prefix of the file.
 type upload struct {
 	id         uint64 // local id; logID is assigned with the first staged part
-	from       *actor.PID
 	file       *messages.FileAttributes
 	lastActive time.Time
 	parts      uint64 // parts accepted
@@ -85,7 +84,7 @@ type queuedOpen struct {
 // the body is read.
 func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header, file *messages.FileAttributes) {
 	g.nextID++
-	u := &upload{id: g.nextID, from: from, file: file, lastActive: ctx.Now()}
+	u := &upload{id: g.nextID, file: file, lastActive: ctx.Now()}
 	g.uploads[u.id] = u
 	o := &op{
 		upload: u, opening: true, lanes: []string{uploadLane(u)}, write: u.id, needs: file.SizeBytes,
@@ -113,19 +112,16 @@ func (g *Gateway) flushOpens(ctx *runtime.Context) {
 	waiting := g.opens
 	g.opens = nil
 	for _, o := range waiting {
-		r := &messages.OpenUploadReply{Header: messages.ReplyHeader(o.header)}
 		switch {
 		case g.serving() && len(g.uploads) < maxUploads:
 			g.open(ctx, o.from, o.header, o.file)
-			continue
 		case ctx.Now().After(o.deadline):
-			r.Error = messages.FromError(model.Errorf(model.CodeNoMaster, "open upload",
-				"there was no master within the time allowed; nothing was read or stored"))
+			ctx.Send(o.from, &messages.OpenUploadReply{Header: messages.ReplyHeader(o.header),
+				Error: messages.FromError(model.Errorf(model.CodeNoMaster, "open upload",
+					"there was no master within the time allowed; nothing was read or stored"))})
 		default:
 			g.opens = append(g.opens, o)
-			continue
 		}
-		ctx.Send(o.from, r)
 	}
 }
 
@@ -141,9 +137,8 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 			"part %d came where %d was expected; send parts in order", m.Part, u.parts)
 	}
 	if err != nil {
-		o.from, o.request = ctx.Sender(), m.Header.GetRequest()
 		o.upload = &upload{id: m.Upload}
-		replyPart(g, ctx, o, nil, err)
+		g.admitChecked(ctx, m.Header, o, err)
 		return
 	}
 	u.lastActive = ctx.Now()
@@ -210,8 +205,7 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 		err = checkFinish(o.file, m.IdempotencyKey, u)
 	}
 	if err != nil {
-		o.from, o.request = ctx.Sender(), m.Header.GetRequest()
-		replyPut(g, ctx, o, nil, err)
+		g.admitChecked(ctx, m.Header, o, err)
 		return
 	}
 	u.lastActive = ctx.Now()

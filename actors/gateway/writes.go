@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -18,32 +19,21 @@ import (
 // onPut stores a body of at most one extent: one append, one commit.
 func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 	o, err := newPut(m)
-	if o.reply = replyPut; err != nil {
-		o.from, o.request = ctx.Sender(), m.Header.GetRequest()
-		replyPut(g, ctx, o, nil, err)
-		return
-	}
-	o.small = o.content && len(o.body) <= smallWriteBytes
-	g.admit(ctx, m.Header, o)
+	o.reply, o.small = replyPut, o.content && len(o.body) <= smallWriteBytes
+	g.admitChecked(ctx, m.Header, o, err)
 }
 
 // newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
-	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), content: true}
+	key, shares := m.GetIdempotencyKey(), m.GetShares()
+	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), content: shares == nil}
 	o.lanes = []string{lane(o.file.GetTenant(), o.file.GetPath())}
-	key := m.GetIdempotencyKey()
 	o.build = func(o *op) *messages.Command {
-		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{
-			PutFile: &messages.PutFile{File: o.file, Extents: []*messages.Extent{o.extent}},
-		}}
-	}
-	if shares := m.GetShares(); shares != nil {
-		o.content = false
-		o.build = func(o *op) *messages.Command {
-			return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{
-				PutFile: &messages.PutFile{File: o.file, Shares: shares},
-			}}
+		put := &messages.PutFile{File: o.file, Shares: shares}
+		if o.content {
+			put.Extents = []*messages.Extent{o.extent}
 		}
+		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{PutFile: put}}
 	}
 	return o, checkPut(o.file, key, m.GetBody())
 }
@@ -137,66 +127,56 @@ type describedVolume struct {
 	replicas, durableOn []string
 }
 
-func (g *Gateway) onDelete(ctx *runtime.Context, m *messages.Delete) {
-	o := &op{reply: replyMutation, lanes: []string{lane(m.Tenant, m.Path)}}
-	o.build = func(*op) *messages.Command {
-		return &messages.Command{Kind: &messages.Command_DeleteFile{
-			DeleteFile: &messages.DeleteFile{Tenant: m.Tenant, Path: m.Path, Conditions: m.Conditions},
-		}}
+// mutation returns the op of a command without content, which is ordered among the other writes to its paths.
+func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
+	o := &op{reply: replyMutation, build: func(*op) *messages.Command { return cmd }}
+	for _, path := range slices.Compact(paths) {
+		o.lanes = append(o.lanes, lane(tenant, path))
 	}
-	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant), model.CheckStoredPath(m.Path))
+	return o
+}
+
+func (g *Gateway) onDelete(ctx *runtime.Context, m *messages.Delete) {
+	cmd := &messages.Command{Kind: &messages.Command_DeleteFile{
+		DeleteFile: &messages.DeleteFile{Tenant: m.Tenant, Path: m.Path, Conditions: m.Conditions},
+	}}
+	g.admitChecked(ctx, m.Header, mutation(cmd, m.Tenant, m.Path), checkName(m.Tenant, m.Path))
 }
 
 func (g *Gateway) onMove(ctx *runtime.Context, m *messages.Move) {
-	o := &op{reply: replyMutation, lanes: []string{lane(m.Tenant, m.From)}}
-	if m.From != m.To {
-		o.lanes = append(o.lanes, lane(m.Tenant, m.To))
-	}
-	o.build = func(*op) *messages.Command {
-		return &messages.Command{Kind: &messages.Command_MoveFile{
-			MoveFile: &messages.MoveFile{Tenant: m.Tenant, From: m.From, To: m.To, Overwrite: m.Overwrite},
-		}}
-	}
-	g.admitChecked(ctx, m.Header, o, model.CheckTenant(m.Tenant),
-		model.CheckStoredPath(m.From), model.CheckStoredPath(m.To))
+	cmd := &messages.Command{Kind: &messages.Command_MoveFile{
+		MoveFile: &messages.MoveFile{Tenant: m.Tenant, From: m.From, To: m.To, Overwrite: m.Overwrite},
+	}}
+	g.admitChecked(ctx, m.Header, mutation(cmd, m.Tenant, m.From, m.To),
+		checkName(m.Tenant, m.From), model.CheckStoredPath(m.To))
 }
 
 // onCompose creates a file from the content of other files.
 func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	file := m.Compose.GetFile()
-	o := &op{reply: replyMutation, lanes: []string{lane(file.GetTenant(), file.GetPath())}}
-	o.build = func(*op) *messages.Command {
-		return &messages.Command{
-			IdempotencyKey: m.IdempotencyKey, Kind: &messages.Command_ComposeFile{ComposeFile: m.Compose},
-		}
-	}
+	cmd := &messages.Command{Kind: &messages.Command_ComposeFile{ComposeFile: m.Compose}}
+	cmd.IdempotencyKey = m.IdempotencyKey
 	var err error
 	if file == nil {
 		err = model.Errorf(model.CodeInvalidArgument, "compose", "the file is missing")
 	} else {
 		err = checkFile(file, m.IdempotencyKey)
 	}
-	g.admitChecked(ctx, m.Header, o, err)
+	g.admitChecked(ctx, m.Header, mutation(cmd, file.GetTenant(), file.GetPath()), err)
 }
 
 // onEditVersions changes a versioning rule, lifecycle rules, or one version of a file.
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
-	o := &op{reply: replyMutation}
 	if set := m.GetLifecycle(); set != nil {
-		o.lanes = []string{lane(set.Tenant, set.Prefix)}
-		o.build = func(*op) *messages.Command {
-			return &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
-		}
-		g.admitChecked(ctx, m.Header, o, model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)),
-			checkFits("lifecycle", set))
+		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
+			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set))
 		return
 	}
 	if rule := m.GetRule(); rule != nil {
-		o.lanes = []string{lane(rule.Tenant, rule.Prefix)}
-		o.build = func(*op) *messages.Command {
-			return &messages.Command{Kind: &messages.Command_SetVersioning{SetVersioning: rule}}
-		}
-		g.admitChecked(ctx, m.Header, o, model.CheckTenant(rule.Tenant), model.CheckPrefix(rule.Prefix))
+		cmd := &messages.Command{Kind: &messages.Command_SetVersioning{SetVersioning: rule}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, rule.Tenant, rule.Prefix),
+			model.CheckTenant(rule.Tenant), model.CheckPrefix(rule.Prefix))
 		return
 	}
 	change := m.GetVersion()
@@ -209,23 +189,17 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		slices.Sort(paths)
 	}
 	problems := []error{model.CheckTenant(change.GetTenant())}
-	for _, path := range slices.Compact(paths) {
-		o.lanes = append(o.lanes, lane(change.GetTenant(), path))
+	for _, path := range paths {
 		problems = append(problems, model.CheckStoredPath(path))
 	}
-	o.build = func(*op) *messages.Command {
-		return &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
-	}
-	g.admitChecked(ctx, m.Header, o, problems...)
+	cmd := &messages.Command{Kind: &messages.Command_ChangeVersion{ChangeVersion: change}}
+	g.admitChecked(ctx, m.Header, mutation(cmd, change.GetTenant(), paths...), problems...)
 }
 
 // onEditLink changes a link. Stamps decide between changes of a path, so it waits for no other write.
 func (g *Gateway) onEditLink(ctx *runtime.Context, m *messages.EditLink) {
-	o := &op{reply: replyMutation}
-	o.build = func(*op) *messages.Command {
-		return &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: m.Change}}
-	}
-	g.admitChecked(ctx, m.Header, o, checkFits("link", m.Change))
+	cmd := &messages.Command{Kind: &messages.Command_ChangeLink{ChangeLink: m.Change}}
+	g.admitChecked(ctx, m.Header, mutation(cmd, ""), checkFits("link", m.Change))
 }
 
 // checkFits refuses a change that is empty, or too large for a log entry.
@@ -237,12 +211,10 @@ func checkFits(op string, change proto.Message) error {
 }
 
 func (g *Gateway) admitChecked(ctx *runtime.Context, h *messages.Header, o *op, problems ...error) {
-	for _, err := range problems {
-		if err != nil {
-			o.from, o.request = ctx.Sender(), h.GetRequest()
-			o.reply(g, ctx, o, nil, err)
-			return
-		}
+	if err := cmp.Or(problems...); err != nil {
+		o.from, o.request = ctx.Sender(), h.GetRequest()
+		o.reply(g, ctx, o, nil, err)
+		return
 	}
 	g.admit(ctx, h, o)
 }

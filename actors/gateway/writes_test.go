@@ -38,15 +38,12 @@ func newWriteRig(t *testing.T) *writeRig {
 	r := &writeRig{t: t, world: sim.NewWorld(1, sim.Options{}), replicas: []string{"there"}}
 	r.world.Client("here")
 	r.world.Client("there")
-	r.spawn("here", "gateway", func() runtime.Actor {
+	r.spawn("here", messages.GatewayPath, func() runtime.Actor {
 		return New(Config{
-			CoordinatorPath: "coordinator", LogPath: "log", CatalogPath: "catalog", MemberPath: "member",
-			VolumePath:    func(uint64, uint64) string { return "volume" },
 			DefaultBudget: 4 * time.Second, QueueBytes: 64 << 20, UploadIdle: time.Minute,
 		})
 	})
-	r.spawn("there", "coordinator", func() runtime.Actor { return actorFunc(r.coordinate) })
-	r.spawn("there", "volume", func() runtime.Actor { return actorFunc(r.append) })
+	r.spawn("there", messages.CoordinatorPath, func() runtime.Actor { return actorFunc(r.coordinate) })
 	r.send = r.mouth("here", "client")
 	r.inject = r.mouth("there", "teller")
 	r.inject(master())
@@ -69,7 +66,7 @@ func (r *writeRig) mouth(node, name string) func(proto.Message) {
 		return actorFunc(func(ctx *runtime.Context, msg any) {
 			switch m := msg.(type) {
 			case say:
-				ctx.Request(ctx.Runtime().Peer("here", "gateway"), m.msg)
+				ctx.Request(ctx.Runtime().Peer("here", messages.GatewayPath), m.msg)
 			case messages.Headed:
 				r.received = append(r.received, m)
 			}
@@ -90,6 +87,7 @@ func (r *writeRig) coordinate(ctx *runtime.Context, msg any) {
 		reply := &messages.BeginReply{Header: messages.ReplyHeader(m.Header)}
 		for _, it := range m.Items {
 			r.volume++
+			r.spawn("there", messages.VolumePath(r.volume, 1), func() runtime.Actor { return actorFunc(r.append) })
 			reply.Grants = append(reply.Grants, &messages.BeginGrant{
 				Item: it.Item, Volume: r.volume, Generation: 1, Primary: "there", Members: r.replicas,
 			})

@@ -13,7 +13,6 @@ import (
 
 // Config is what actors/tree.go gives the actor.
 type Config struct {
-	Path, MemberPath, GatewayPath string // the same on every node
 	// Traffic returns the requests that this node has answered since the last call. It must not block.
 	Traffic func() []*messages.RequestCounts
 }
@@ -65,7 +64,7 @@ func (h *History) Receive(ctx *runtime.Context, msg any) {
 // onTick asks the member actor who is master.
 func (h *History) onTick(ctx *runtime.Context) {
 	ctx.After(reportEvery, tick{})
-	ctx.Request(ctx.Runtime().Local(h.cfg.MemberPath), &messages.MasterReady{})
+	ctx.Request(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{})
 }
 
 // onMaster reports to the master. On the master's node it ends the step if that is due.
@@ -74,7 +73,7 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	switch master := model.NodeID(m.Node); {
 	case m.Cluster.GetClusterVersion() < rules.Version: // older nodes lack this actor
 	case master != ctx.Runtime().Node():
-		ctx.Request(ctx.Runtime().Master(h.cfg.Path), h.kept.Report(traffic))
+		ctx.Request(ctx.Runtime().Master(messages.HistoryPath), h.kept.Report(traffic))
 	case step == h.step:
 		h.traffic = rules.AddTraffic(h.traffic, traffic)
 		return
@@ -86,7 +85,8 @@ func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 			AtUnixMs: h.step, CoveredMs: ctx.Now().Sub(h.began).Milliseconds(),
 			Traffic: rules.AddTraffic(h.traffic, traffic),
 		}
-		ctx.Request(ctx.Runtime().Local(h.cfg.GatewayPath), &messages.DescribeReplication{Header: &messages.Header{}})
+		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
+			&messages.DescribeReplication{Header: &messages.Header{}})
 	}
 	h.step, h.began, h.traffic = step, ctx.Now(), nil
 }
@@ -97,7 +97,7 @@ func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationRe
 	}
 	h.debt = m.Tiers
 	question := &messages.ClusterStatus{Header: &messages.Header{}, OpenVolumesOnly: true}
-	ctx.Request(ctx.Runtime().Local(h.cfg.GatewayPath), question)
+	ctx.Request(ctx.Runtime().Local(messages.GatewayPath), question)
 }
 
 // onStatus completes the point of the step that has ended, if this node is still the master.

@@ -49,7 +49,7 @@ func (m *Member) checkAddress(ctx *runtime.Context) {
 	if caller := ctx.TakeMisdirected(); caller != "" && !m.cfg.RandomPort {
 		g := m.greet(ctx)
 		g.Header.Request, g.Roster = addressRequest, 0
-		ctx.Request(ctx.Runtime().PeerAt(caller, m.cfg.Path), g)
+		ctx.Request(ctx.Runtime().PeerAt(caller, messages.MemberPath), g)
 	}
 }
 
@@ -61,7 +61,7 @@ func (m *Member) onCallerRoster(ctx *runtime.Context, r *messages.GreetReply) {
 	for _, p := range slices.Backward(r.Peers) { // newest first
 		if p.Address == ctx.Runtime().Address() {
 			m.addressCheck.caller, m.addressCheck.cluster, m.addressCheck.node = r.Address, r.ClusterId, p.Node
-			ctx.Request(ctx.Runtime().PeerAt(r.Address, m.cfg.GatewayPath), &messages.ListWorkers{
+			ctx.Request(ctx.Runtime().PeerAt(r.Address, messages.GatewayPath), &messages.ListWorkers{
 				Header: &messages.Header{Request: addressRequest, BudgetMs: callerTimeout.Milliseconds()}, Node: p.Node,
 			})
 			return
@@ -76,7 +76,7 @@ func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersR
 		m.addressCheck.node = ""
 	}
 	if m.addressCheck.node != "" {
-		ctx.Request(ctx.Runtime().Local(m.cfg.GatewayPath),
+		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
 			&messages.ClusterStatus{Header: &messages.Header{Request: addressRequest}})
 	}
 }

@@ -18,7 +18,7 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 	rt := world.Client("a").Runtime()
 	founded := 0
 	m := New(Config{
-		Path: "member", NodePath: "node", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{},
+		Join: []string{"a", "b"}, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: time.Hour, MasterInterval: time.Hour,
 		Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
 		Found: func(model.ClusterID) error {
@@ -26,7 +26,7 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 			return nil
 		},
 	})
-	pid, err := rt.SpawnRoot("member", func() runtime.Actor { return m })
+	pid, err := rt.SpawnRoot(messages.MemberPath, func() runtime.Actor { return m })
 	require.NoError(t, err)
 	choose := func(name, founder string) {
 		_, err := rt.SpawnRoot(name, func() runtime.Actor {
@@ -52,9 +52,9 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 func TestMember_AListedNodeGivesItsMasterTimeToInstallTheLicence(t *testing.T) {
 	world := sim.NewWorld(1, sim.Options{})
 	node := world.Client("a")
-	_, err := node.Runtime().SpawnRoot("member", func() runtime.Actor {
+	_, err := node.Runtime().SpawnRoot(messages.MemberPath, func() runtime.Actor {
 		return New(Config{
-			Path: "member", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{}, License: &messages.LicenseRow{},
+			Join: []string{"a", "b"}, Worker: &messages.WorkerRow{}, License: &messages.LicenseRow{},
 			HeartbeatInterval: time.Second, MasterInterval: time.Second,
 			Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
 		})
@@ -62,7 +62,7 @@ func TestMember_AListedNodeGivesItsMasterTimeToInstallTheLicence(t *testing.T) {
 	require.NoError(t, err)
 	master, refusals := world.Client("b").Runtime(), 0
 	world.Run(time.Minute)
-	_, err = master.SpawnRoot("member", func() runtime.Actor {
+	_, err = master.SpawnRoot(messages.MemberPath, func() runtime.Actor {
 		return scripted(func(ctx *runtime.Context, msg any) {
 			if g, ok := msg.(*messages.Greet); ok {
 				refusals++

@@ -74,10 +74,10 @@ func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.Wo
 
 func (m *Member) greetAll(ctx *runtime.Context) {
 	for _, address := range slices.Concat(m.greeted, m.hints) {
-		ctx.Request(ctx.Runtime().PeerAt(address, m.cfg.Path), m.greet(ctx))
+		ctx.Request(ctx.Runtime().PeerAt(address, messages.MemberPath), m.greet(ctx))
 	}
 	if m.phase == joining && m.master.GetAddress() != "" {
-		ctx.Request(ctx.Runtime().PeerAt(m.master.Address, m.cfg.MembershipPath), m.greet(ctx))
+		ctx.Request(ctx.Runtime().PeerAt(m.master.Address, messages.MembershipPath), m.greet(ctx))
 	}
 }
 
@@ -113,7 +113,7 @@ func (m *Member) admitted(ctx *runtime.Context) {
 	}
 	m.phase = serving
 	m.masterSeenAt = ctx.Now()
-	ctx.Send(ctx.Runtime().Local(m.cfg.NodePath), &messages.Admitted{})
+	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.Admitted{})
 }
 
 // onGreetReply records what another node knows of the cluster. It ends this process if the node may not take part.
@@ -149,7 +149,7 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 	}
 	if m.phase == joining && r.Master != "" {
 		// Only the master admits new nodes.
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.MembershipPath), m.greet(ctx))
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), messages.MembershipPath), m.greet(ctx))
 	}
 }
 
@@ -203,7 +203,7 @@ func (m *Member) follow(ctx *runtime.Context, r *messages.GreetReply) {
 	}
 	if m.phase == serving {
 		// Only the master's own announcement counts; ask for it.
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), m.cfg.CoordinatorPath), m.masterQuery())
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(r.Master), messages.CoordinatorPath), m.masterQuery())
 		return
 	}
 	ctx.Runtime().SetMaster(model.NodeID(r.Master))
@@ -267,7 +267,7 @@ func (m *Member) onGreet(ctx *runtime.Context, g *messages.Greet) {
 	if v := m.verdict(g); v == health.Probe || v == health.Confirm {
 		number := ctx.Rand() | 1
 		m.checks[number] = &check{from: ctx.Sender(), greet: g}
-		ctx.Request(ctx.Runtime().PeerAt(p.address, m.cfg.Path),
+		ctx.Request(ctx.Runtime().PeerAt(p.address, messages.MemberPath),
 			&messages.AreYouThere{Header: &messages.Header{Request: number}})
 		ctx.After(checkTimeout, checkDue{number})
 		return

@@ -14,17 +14,10 @@ import (
 
 // Config is what actors/tree.go gives the actor.
 type Config struct {
-	Path            string // of this actor, on every node
-	NodePath        string
-	GatewayPath     string
-	WorkerPath      string
-	LogPath         string
-	MembershipPath  string // on the master's node
-	CoordinatorPath string // on the master's node
-	Join            []string
-	Discovers       bool                // discovery is on: more addresses come as DiscoveredPeers
-	Worker          *messages.WorkerRow // the fixed part of this worker's row
-	Boot            uint64              // random per process
+	Join      []string
+	Discovers bool                // discovery is on: more addresses come as DiscoveredPeers
+	Worker    *messages.WorkerRow // the fixed part of this worker's row
+	Boot      uint64              // random per process
 	// MaxClusterVersion is the newest cluster version that this program supports.
 	MaxClusterVersion uint64
 	HeartbeatInterval time.Duration

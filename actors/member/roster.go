@@ -60,7 +60,7 @@ func (m *Member) catchUp(ctx *runtime.Context) {
 	p.emptyReplies++
 	if m.master.GetNode() == string(ctx.Runtime().Node()) {
 		p.requestID, p.requestedAt = 0, ctx.Now()
-		ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.masterQuery())
+		ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m.masterQuery())
 		return
 	}
 	m.requestRoster(ctx, m.pickPeer(ctx))
@@ -72,7 +72,7 @@ func (m *Member) requestRoster(ctx *runtime.Context, node string) {
 	p.requestID, p.requestedAt = ctx.Rand()|1, ctx.Now()
 	g := m.greet(ctx)
 	g.Header.Request = p.requestID
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.Path), g)
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath), g)
 }
 
 // pickPeer returns the node to request changes from: any peer, and sometimes the master.

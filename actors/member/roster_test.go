@@ -32,7 +32,7 @@ func newRosterRig(t *testing.T, members ...string) *rosterRig {
 		nodes: make(map[string]*sim.Node),
 	}
 	master := w.world.Client("m").Runtime()
-	_, err := master.SpawnRoot("member", func() runtime.Actor {
+	_, err := master.SpawnRoot(messages.MemberPath, func() runtime.Actor {
 		return scripted(func(ctx *runtime.Context, msg any) {
 			if g, ok := msg.(*messages.Greet); ok {
 				w.greeted++
@@ -48,8 +48,6 @@ func newRosterRig(t *testing.T, members ...string) *rosterRig {
 	require.NoError(t, err)
 	for i, name := range members {
 		cfg := Config{
-			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log",
-			MembershipPath: "membership", CoordinatorPath: "coordinator",
 			Worker: &messages.WorkerRow{}, Boot: uint64(i + 1), HeartbeatInterval: time.Hour,
 			MasterInterval: 100 * time.Millisecond,
 			Identity: func() datadir.NodeFile {
@@ -61,7 +59,7 @@ func newRosterRig(t *testing.T, members ...string) *rosterRig {
 			HoldsLog:   func() (bool, error) { return false, nil },
 		}
 		w.nodes[name] = w.world.Client(name)
-		_, err := w.nodes[name].Runtime().SpawnRoot("member", func() runtime.Actor {
+		_, err := w.nodes[name].Runtime().SpawnRoot(messages.MemberPath, func() runtime.Actor {
 			m := New(cfg)
 			w.members[name] = m
 			return m
@@ -95,7 +93,7 @@ func (w *rosterRig) message(after uint64, to ...string) {
 	m.Peers, _ = w.roster.After(after, greetPage)
 	host := w.world.Node("m").Runtime().(runtime.Host)
 	for _, name := range to {
-		host.System().Root.Send(host.Peer(model.NodeID(name), "member"), m)
+		host.System().Root.Send(host.Peer(model.NodeID(name), messages.MemberPath), m)
 	}
 }
 
@@ -113,8 +111,6 @@ func TestMember_AsksAgainWhereItWasSentWhenTheFirstGreetingWasLost(t *testing.T)
 	w := &rosterRig{t: t, world: sim.NewWorld(1, sim.Options{}), members: make(map[string]*Member)}
 	spawn := func(name string, boot uint64, join ...string) {
 		cfg := Config{
-			Path: "member", NodePath: "node", GatewayPath: "gateway", WorkerPath: "worker", LogPath: "log",
-			MembershipPath: "membership", CoordinatorPath: "coordinator",
 			Worker: &messages.WorkerRow{}, Boot: boot, HeartbeatInterval: time.Hour,
 			MasterInterval: 100 * time.Millisecond, Join: join,
 			Identity: func() datadir.NodeFile {
@@ -123,7 +119,7 @@ func TestMember_AsksAgainWhereItWasSentWhenTheFirstGreetingWasLost(t *testing.T)
 			UpdateNode: func(func(*datadir.NodeFile)) error { return nil },
 			HoldsLog:   func() (bool, error) { return false, nil },
 		}
-		_, err := w.world.Client(name).Runtime().SpawnRoot("member", func() runtime.Actor {
+		_, err := w.world.Client(name).Runtime().SpawnRoot(messages.MemberPath, func() runtime.Actor {
 			w.members[name] = New(cfg)
 			return w.members[name]
 		})
@@ -194,10 +190,11 @@ func TestMember_ARefusalOfWhoHadTheAddressBeforeIsNotForThisProcess(t *testing.T
 	refused := messages.FromError(model.Errorf(model.CodeConflict, "join", "it is a copy or an old backup"))
 	for _, boot := range []uint64{w.members["a"].cfg.Boot + 1, w.members["a"].cfg.Boot} {
 		require.True(t, w.nodes["a"].Up())
-		host.System().Root.Send(host.Local("member"), &messages.GreetReply{
+		host.System().Root.Send(host.Local(messages.MemberPath), &messages.GreetReply{
 			Node: "m", ClusterId: "c", Boot: boot, Error: refused,
 		})
-		host.System().Root.Send(host.Local("member"), &messages.HeartbeatAck{Node: "m", Boot: boot, Error: refused})
+		host.System().Root.Send(host.Local(messages.MemberPath),
+			&messages.HeartbeatAck{Node: "m", Boot: boot, Error: refused})
 		w.world.Run(time.Second)
 	}
 	assert.False(t, w.nodes["a"].Up(), "its own refusal ends it")
@@ -209,7 +206,7 @@ func TestMember_ANodeThatStartsAgainWhileItsOldPlaceIsAskedIsTakenIn(t *testing.
 	w := newRosterRig(t, "a")
 	host := w.nodes["a"].Runtime().(runtime.Host)
 	greets := func(incarnation, boot uint64, address string) {
-		host.System().Root.Send(host.Local("member"), &messages.Greet{
+		host.System().Root.Send(host.Local(messages.MemberPath), &messages.Greet{
 			Header: &messages.Header{}, Node: "b", ClusterId: "c", Incarnation: incarnation, Boot: boot,
 			Address: address,
 		})
@@ -217,7 +214,7 @@ func TestMember_ANodeThatStartsAgainWhileItsOldPlaceIsAskedIsTakenIn(t *testing.
 	}
 	greets(1, 11, "first place")
 	greets(2, 12, "second place") // the first one is asked, in vain
-	host.System().Root.Send(host.Local("member"), &messages.GreetReply{
+	host.System().Root.Send(host.Local(messages.MemberPath), &messages.GreetReply{
 		Node: "m", ClusterId: "c", Generation: 1,
 		Peers: []*messages.Peer{{Node: "b", Address: "third place", Incarnation: 3}},
 	})

@@ -26,7 +26,7 @@ func (m *Member) serve(ctx *runtime.Context) {
 	now := ctx.Now()
 	if m.masterSilent(ctx) {
 		if m.master.GetReady() {
-			ctx.Send(ctx.Runtime().Local(m.cfg.GatewayPath), &messages.MasterReady{
+			ctx.Send(ctx.Runtime().Local(messages.GatewayPath), &messages.MasterReady{
 				EpochTerm: m.master.EpochTerm, Reason: cmp.Or(m.noMasterReason, "the master is silent"),
 			})
 		}
@@ -62,14 +62,14 @@ func (m *Member) onSaved(ctx *runtime.Context, s *peersSaved) {
 // findMaster asks a few nodes, others each time, who the master is.
 func (m *Member) findMaster(ctx *runtime.Context) {
 	m.reportTerm(ctx, m.epoch())
-	ctx.Request(ctx.Runtime().Local(m.cfg.CoordinatorPath), m.masterQuery())
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), m.masterQuery())
 	nodes := slices.Sorted(maps.Keys(m.peers))
 	for range min(3, len(nodes)) {
 		node := nodes[m.nextPeer%len(nodes)]
 		m.nextPeer++
 		// By now another node may have that address: its reply says which.
-		ctx.Request(ctx.Runtime().PeerAt(m.peers[node].address, m.cfg.Path), m.greet(ctx))
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.CoordinatorPath), m.masterQuery())
+		ctx.Request(ctx.Runtime().PeerAt(m.peers[node].address, messages.MemberPath), m.greet(ctx))
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.CoordinatorPath), m.masterQuery())
 	}
 	m.greetSilent(ctx)
 }
@@ -78,7 +78,7 @@ func (m *Member) findMaster(ctx *runtime.Context) {
 // the nodes that know the later term ignore it (raftlog onMasterTerm).
 func (m *Member) reportTerm(ctx *runtime.Context, epoch model.Epoch) {
 	if epoch.Generation == m.cfg.Identity().Generation {
-		ctx.Send(ctx.Runtime().Local(m.cfg.LogPath), &messages.MasterTerm{Term: epoch.Term})
+		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.MasterTerm{Term: epoch.Term})
 	}
 }
 
@@ -103,10 +103,11 @@ func (m *Member) greetSilent(ctx *runtime.Context) {
 	}
 	join, others := unheard(m.cfg.Join), unheard(slices.Concat(m.greeted, m.hints))
 	for i := range min(greetsPerTick, len(join)) {
-		ctx.Request(ctx.Runtime().PeerAt(join[(m.greetRounds*greetsPerTick+i)%len(join)], m.cfg.Path), m.greet(ctx))
+		address := join[(m.greetRounds*greetsPerTick+i)%len(join)]
+		ctx.Request(ctx.Runtime().PeerAt(address, messages.MemberPath), m.greet(ctx))
 	}
 	if len(others) > 0 {
-		ctx.Request(ctx.Runtime().PeerAt(others[m.greetRounds%len(others)], m.cfg.Path), m.greet(ctx))
+		ctx.Request(ctx.Runtime().PeerAt(others[m.greetRounds%len(others)], messages.MemberPath), m.greet(ctx))
 	}
 	m.greetRounds++
 }
@@ -138,10 +139,7 @@ const (
 // beatEvery returns the time between two heartbeats: the master's setting if it is known, because the master counts
 // missing heartbeats by its own setting.
 func (m *Member) beatEvery() time.Duration {
-	if m.requestedInterval > 0 {
-		return m.requestedInterval
-	}
-	return m.cfg.HeartbeatInterval
+	return cmp.Or(m.requestedInterval, m.cfg.HeartbeatInterval)
 }
 
 // keepInterval adopts the heartbeat interval of the master.
@@ -181,7 +179,7 @@ func (m *Member) beat(ctx *runtime.Context) {
 			beat.Latency = append(beat.Latency, &messages.PeerLatency{Node: node, Micros: p.latency.Microseconds()})
 		}
 	}
-	ctx.Request(ctx.Runtime().Master(m.cfg.MembershipPath), beat)
+	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), beat)
 }
 
 func (m *Member) ping(ctx *runtime.Context) {
@@ -191,7 +189,7 @@ func (m *Member) ping(ctx *runtime.Context) {
 		m.pinged++
 		p := m.peers[node]
 		p.ping, p.pingAt = ctx.Rand(), ctx.Now()
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), m.cfg.Path),
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath),
 			&messages.AreYouThere{Header: &messages.Header{Request: p.ping}})
 	}
 }
@@ -207,7 +205,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	if r.Node == "" { // from this node's log: there is no leader
 		m.noMasterReason = r.Reason
-		ctx.Send(ctx.Runtime().Local(m.cfg.GatewayPath), r)
+		ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)
 		return
 	}
 	if own := string(m.cfg.Identity().ClusterID); own != "" && clusterOf(r) != "" && clusterOf(r) != own {
@@ -226,7 +224,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	m.learn(ctx, r)
 	m.passSettings(ctx, r.Cluster)
-	ctx.Send(ctx.Runtime().Local(m.cfg.GatewayPath), r)
+	ctx.Send(ctx.Runtime().Local(messages.GatewayPath), r)
 	if fresh && m.phase == serving {
 		m.beat(ctx)
 	}
@@ -247,7 +245,7 @@ func (m *Member) onHeartbeatAck(ctx *runtime.Context, a *messages.HeartbeatAck) 
 	m.recordPeers(ctx, a.Peers)
 	m.keepInterval(ctx, time.Duration(a.IntervalMs)*time.Millisecond)
 	if len(a.Candidates) > 0 {
-		ctx.Send(ctx.Runtime().Local(m.cfg.LogPath), &messages.CandidateRanks{
+		ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.CandidateRanks{
 			Candidates: a.Candidates, EpochGeneration: a.EpochGeneration, EpochTerm: a.EpochTerm,
 		})
 	}

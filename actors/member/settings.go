@@ -24,5 +24,5 @@ func (m *Member) passSettings(ctx *runtime.Context, row *messages.ClusterRow) {
 		return
 	}
 	m.settings = sentSettings{version: version, at: now}
-	ctx.Send(ctx.Runtime().Local(m.cfg.WorkerPath), &messages.SettingsChanged{Settings: row.Settings})
+	ctx.Send(ctx.Runtime().Local(messages.WorkerPath), &messages.SettingsChanged{Settings: row.Settings})
 }

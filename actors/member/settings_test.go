@@ -15,7 +15,7 @@ func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
 	w := newRosterRig(t, "a")
 	rt := w.nodes["a"].Runtime()
 	var received []uint64
-	_, err := rt.SpawnRoot("worker", func() runtime.Actor {
+	_, err := rt.SpawnRoot(messages.WorkerPath, func() runtime.Actor {
 		return scripted(func(_ *runtime.Context, msg any) {
 			if s, ok := msg.(*messages.SettingsChanged); ok {
 				received = append(received, s.Settings.GetVersion())
@@ -25,7 +25,7 @@ func TestMember_GivesTheWorkerTheNewestSettingsAndTellsThemAgain(t *testing.T) {
 	require.NoError(t, err)
 	say := func(settings *messages.Settings, rounds int) {
 		for range rounds {
-			rt.(runtime.Host).System().Root.Send(rt.Local("member"), &messages.MasterReady{
+			rt.(runtime.Host).System().Root.Send(rt.Local(messages.MemberPath), &messages.MasterReady{
 				Node: "m", Address: "m", EpochGeneration: 1, EpochTerm: 1, Ready: true,
 				Cluster: &messages.ClusterRow{ClusterId: "c", Generation: 1, Settings: settings},
 			})

@@ -22,8 +22,7 @@ type Config struct {
 	Member   Child
 	Children []Child // started in this order once the node is admitted
 	// Master makes the tree of one epoch.
-	Master     func(term uint64, election *messages.Election) runtime.Producer
-	MemberPath string
+	Master func(term uint64, election *messages.Election) runtime.Producer
 }
 
 // Node is the actor.
@@ -51,7 +50,7 @@ func (n *Node) Receive(ctx *runtime.Context, msg any) {
 	case *messages.LeadershipChanged:
 		n.onLeadership(ctx, m)
 	case *messages.MasterReady: // from the log: the reason why there is no master
-		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), m)
+		ctx.Send(ctx.Runtime().Local(messages.MemberPath), m)
 	case *messages.DescribeActors:
 		running := ctx.Runtime().Tree().Describe()
 		ctx.Reply(&messages.DescribeActorsReply{
@@ -82,7 +81,7 @@ func (n *Node) onLeadership(ctx *runtime.Context, m *messages.LeadershipChanged)
 	}
 	ctx.Meters().MasterTerm.Store(n.wanted)
 	if m.Leader == "" || m.Leader == string(ctx.Runtime().Node()) && !m.Leading {
-		ctx.Send(ctx.Runtime().Local(n.cfg.MemberPath), &messages.MasterReady{
+		ctx.Send(ctx.Runtime().Local(messages.MemberPath), &messages.MasterReady{
 			EpochTerm: m.Term, Reason: "a master is being elected",
 		})
 	}

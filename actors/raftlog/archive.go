@@ -37,12 +37,7 @@ func (l *Log) onReadLog(ctx *runtime.Context, m *messages.ReadLog) {
 			err = model.Errorf(model.CodeNotFound, "read log", "entry %d is in a snapshot already", m.From)
 		}
 		reply.Error = messages.FromError(err)
-		for i := range entries {
-			e := &entries[i]
-			reply.Entries = append(reply.Entries, &messages.LogEntry{
-				Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data,
-			})
-		}
+		reply.Entries = toMessages(entries)
 		return &logRead{to: to, reply: reply}
 	})
 }

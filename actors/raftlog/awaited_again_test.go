@@ -56,8 +56,8 @@ func TestLog_ASnapshotThatIsBeingInstalledIsNotGivenUp(t *testing.T) {
 			lagging.snapshots, lagging.now, lagging.behind = append(lagging.snapshots, sent), sent.clone(), true
 			lagging.writeSnapshot(lagging.node.Runtime().FS())
 			host := lagging.node.Runtime().(runtime.Host)
-			host.System().Root.RequestWithCustomSender(host.Local("log"),
-				&messages.SnapshotInstalled{Index: sent.applied}, host.Local("catalog"))
+			host.System().Root.RequestWithCustomSender(host.Local(messages.LogPath),
+				&messages.SnapshotInstalled{Index: sent.applied}, host.Local(messages.CatalogPath))
 		}
 		if seed%2 == 1 { // a new term began meanwhile, so Raft refuses it; and the leader ends before it sends it again
 			lagging.say(knows.id, func(*messages.RaftMessages) {})

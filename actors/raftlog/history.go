@@ -199,7 +199,7 @@ func (l *Log) sendHello(ctx *runtime.Context) {
 			m := l.newFrame(ctx, id)
 			m.Hello = true
 			m.Alone = l.loneVoter.on
-			ctx.Request(ctx.Runtime().Peer(node, l.cfg.Path), m)
+			ctx.Request(ctx.Runtime().Peer(node, messages.LogPath), m)
 		}
 	}
 }
@@ -230,7 +230,7 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 		if m.Alone {
 			l.sendMissing(ctx, m, reply)
 		}
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), l.cfg.Path), reply)
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), messages.LogPath), reply)
 	}
 	l.noteLearner(ctx, m)
 	own := l.own()
@@ -251,7 +251,7 @@ func (l *Log) learnFrom(ctx *runtime.Context, m *messages.RaftMessages) bool {
 		if ctx.Now().Sub(l.history.lossSince) > 2*silentIntervals*l.interval() {
 			l.resetProgress(ctx, m)
 		} else { // tell the leader that this node wants to give up its log; it may allow it
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), l.cfg.Path), l.newFrame(ctx, m.From))
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), messages.LogPath), l.newFrame(ctx, m.From))
 		}
 		return false
 	}

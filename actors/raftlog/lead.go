@@ -28,11 +28,8 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	if leading && !l.leading {
 		// A quorum has just voted for this node, so all voters count as heard now.
 		clear(l.history.leaving) // members that still want to give up their log report it again
-		for id := range l.conf.GetVoters() {
-			l.peers.lastSeen[l.conf.Voters[id]] = ctx.Now()
-		}
-		for id := range l.conf.GetVotersOutgoing() {
-			l.peers.lastSeen[l.conf.VotersOutgoing[id]] = ctx.Now()
+		for _, id := range slices.Concat(l.conf.GetVoters(), l.conf.GetVotersOutgoing()) {
+			l.peers.lastSeen[id] = ctx.Now()
 		}
 	}
 	l.leader, l.term, l.leading = s.Lead, term, leading
@@ -59,7 +56,7 @@ func (l *Log) dropReads(ctx *runtime.Context) {
 }
 
 func (l *Log) announce(ctx *runtime.Context) {
-	ctx.Send(ctx.Runtime().Local(l.cfg.OwnerPath), &messages.LeadershipChanged{
+	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.LeadershipChanged{
 		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff,
 		OwnTermApplied: l.ownTermDone, Election: l.succession.election,
 	})

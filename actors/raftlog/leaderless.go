@@ -46,7 +46,7 @@ func (l *Log) reportLeaderless(ctx *runtime.Context) {
 	} else {
 		ctx.Log().Warn("nobody can be elected", "reason", reported)
 	}
-	ctx.Send(ctx.Runtime().Local(l.cfg.OwnerPath), &messages.MasterReady{EpochTerm: l.term, Reason: reported})
+	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.MasterReady{EpochTerm: l.term, Reason: reported})
 }
 
 // hasNoLeader reports whether this voter knows no leader, or this standby no longer hears the leader.

@@ -23,12 +23,6 @@ type Config struct {
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // log bytes between two snapshots, at least
 	Takeover           logconf.Takeover
-	// Path is the path of the log actor on every node.
-	Path        string
-	CatalogPath string
-	OwnerPath   string // gets LeadershipChanged
-	// CoordinatorPath gets the state of the standby's log.
-	CoordinatorPath string
 	// OpenWAL opens the write-ahead log. It first closes the one that this actor had open before a restart, so that two
 	// never write to the same directory.
 	OpenWAL func() (*wal.Log, *wal.Recovery, error)

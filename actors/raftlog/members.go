@@ -78,22 +78,16 @@ func (l *Log) checkVoterChange(m *messages.ChangeVoters, progress map[uint64]*me
 		return model.Errorf(model.CodeConflict, op,
 			"%d voters instead of %d: the set is never shrunk by itself", len(m.Voters), len(l.conf.Voters))
 	}
-	live := 0
+	live, stay := 0, 0
 	for _, id := range m.Voters {
-		p := progress[id]
-		switch old := slices.Contains(l.conf.Voters, id); {
-		case old && p.GetRecentlyActive():
-			live++
-		case old:
+		switch p := progress[id]; {
+		case slices.Contains(l.conf.Voters, id):
+			if stay++; p.GetRecentlyActive() {
+				live++
+			}
 		case p == nil || !p.CaughtUp || !p.RecentlyActive:
 			return model.Errorf(model.CodeConflict, op,
 				"the node with Raft id %x is not a learner that has caught up", id)
-		}
-	}
-	stay := 0
-	for _, id := range m.Voters {
-		if slices.Contains(l.conf.Voters, id) {
-			stay++
 		}
 	}
 	// From one voter to several there is no majority without the new ones, so these count as live: they have just been

@@ -42,7 +42,7 @@ func (l *Log) onOpened(ctx *runtime.Context, o *walOpened) {
 	l.storage = &storage{MemoryStorage: raft.NewMemoryStorage()}
 	l.committed = o.rec.State.Commit
 	// The catalog reports the voters and its position when it starts. That may have been before this actor started.
-	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.AttachCatalog{LogFirst: o.rec.First})
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.AttachCatalog{LogFirst: o.rec.First})
 }
 
 func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
@@ -201,7 +201,7 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	if err != nil {
 		return err
 	}
-	l.silence.began(ctx.Now())
+	l.silence.leaderAt = ctx.Now()
 	l.history.lastAtStart, _ = l.end()
 	l.history.restored, l.history.startedAt, l.history.lossSince =
 		l.cfg.Identity().RestoredDisk, l.committed, ctx.Now()
@@ -221,6 +221,5 @@ func (l *Log) alone() bool {
 }
 
 func toRaft(e *wal.Entry) *raftpb.Entry {
-	kind := raftpb.EntryType(e.Kind)
-	return &raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: &kind, Data: e.Data}
+	return &raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: raftpb.EntryType(e.Kind).Enum(), Data: e.Data}
 }

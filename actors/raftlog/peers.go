@@ -51,7 +51,7 @@ func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
 	frames := make(map[uint64]*frame)
 	flush := func(to uint64) {
 		if f := frames[to]; len(f.m.Messages) > 0 {
-			ctx.Request(ctx.Runtime().Peer(l.peers.nodes[to], l.cfg.Path), f.m)
+			ctx.Request(ctx.Runtime().Peer(l.peers.nodes[to], messages.LogPath), f.m)
 		}
 	}
 	for _, m := range out {
@@ -142,7 +142,7 @@ func (l *Log) deniesVote(ctx *runtime.Context, node string, m *raftpb.Message) b
 		!l.abstains(ctx.Now()) {
 		return false
 	}
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), l.cfg.Path), l.newFrame(ctx, m.GetFrom()))
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.LogPath), l.newFrame(ctx, m.GetFrom()))
 	return true
 }
 
@@ -163,15 +163,11 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 			return // that term has had its leader, perhaps by a vote that this node has forgotten
 		}
 		l.skipUsedTerms(ctx, m)
-	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat:
+	case raftpb.MessageType_MsgApp, raftpb.MessageType_MsgHeartbeat, raftpb.MessageType_MsgSnap:
 		if m.GetTerm() >= l.term {
 			l.silence.leaderSeen(ctx.Now())
 		}
-	case raftpb.MessageType_MsgSnap:
-		if m.GetTerm() >= l.term {
-			l.silence.leaderSeen(ctx.Now())
-		}
-		if l.beginInstall(ctx, m) {
+		if m.GetType() == raftpb.MessageType_MsgSnap && l.beginInstall(ctx, m) {
 			return // Raft gets the message when the catalog has the snapshot
 		}
 	}

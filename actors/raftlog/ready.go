@@ -231,7 +231,7 @@ func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
 		}
 	}
 	if len(out.Entries) > 0 {
-		ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), out)
+		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), out)
 	}
 }
 
@@ -285,15 +285,16 @@ func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
 		return
 	}
 	if m.from == l.delivered+1 && l.attached { // else the catalog restarted meanwhile
-		out := &messages.ApplyEntries{Term: l.term}
-		for i := range m.entries {
-			e := &m.entries[i]
-			l.delivered = e.Index
-			out.Entries = append(out.Entries, &messages.LogEntry{
-				Index: e.Index, Term: e.Term, Data: e.Data, Kind: uint32(e.Kind),
-			})
-		}
-		ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), out)
+		out := &messages.ApplyEntries{Term: l.term, Entries: toMessages(m.entries)}
+		l.delivered += uint64(len(m.entries))
+		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), out)
 	}
 	l.advanceAll(ctx)
+}
+
+func toMessages(entries []wal.Entry) (out []*messages.LogEntry) {
+	for _, e := range entries {
+		out = append(out, &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
+	}
+	return out
 }

@@ -109,9 +109,9 @@ func (m *member) boot(rt runtime.Runtime) error {
 		path string
 		make runtime.Producer
 	}{
-		{"owner", func() runtime.Actor { return actorFunc(m.owner) }},
-		{"catalog", func() runtime.Actor { return actorFunc(m.catalog) }},
-		{"log", func() runtime.Actor { return New(m.config(rt)) }},
+		{messages.NodePath, func() runtime.Actor { return actorFunc(m.owner) }},
+		{messages.CatalogPath, func() runtime.Actor { return actorFunc(m.catalog) }},
+		{messages.LogPath, func() runtime.Actor { return New(m.config(rt)) }},
 	} {
 		if _, err := rt.SpawnRoot(a.path, a.make); err != nil {
 			return err
@@ -124,7 +124,6 @@ func (m *member) config(rt runtime.Runtime) Config {
 	return Config{
 		ReadIndex: func(index uint64) { m.readIndex = index },
 		RaftID:    m.id, Tick: rigTick, HeartbeatTicks: 10, ElectionTicks: 45, SnapshotEveryBytes: m.every,
-		Path: "log", CatalogPath: "catalog", OwnerPath: "owner", CoordinatorPath: "owner",
 		OpenWAL:    func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },
 		Identity:   func() datadir.NodeFile { return m.file },
 		MarkLog:    func(uint64, uint64) error { return nil },
@@ -222,7 +221,8 @@ func (m *member) reload() {
 	if m.node.Up() {
 		m.load()
 		host := m.node.Runtime().(runtime.Host)
-		host.System().Root.RequestWithCustomSender(host.Local("log"), m.standing(), host.Local("catalog"))
+		host.System().Root.RequestWithCustomSender(host.Local(messages.LogPath), m.standing(),
+			host.Local(messages.CatalogPath))
 	}
 }
 
@@ -307,7 +307,7 @@ func (m *member) install(ctx *runtime.Context, x *messages.InstallSnapshot) {
 // ask sends a message to the log of this node; answers are heard.
 func (m *member) ask(msg proto.Message) {
 	host := m.node.Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Local("log"), msg, host.Local("owner"))
+	host.System().Root.RequestWithCustomSender(host.Local(messages.LogPath), msg, host.Local(messages.NodePath))
 }
 
 // propose has the next command logged and returns its number.

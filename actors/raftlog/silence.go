@@ -36,8 +36,6 @@ const silentIntervals = 3
 // againTicks is the time between two campaigns of one node, in addition to the delay of its rank.
 const againTicks = 6
 
-func (s *silence) began(now time.Time) { s.leaderAt = now }
-
 func (s *silence) leaderSeen(now time.Time) { s.leaderAt, s.campaignAt = now, time.Time{} }
 
 // onCandidateRanks stores the order in which voters campaign.

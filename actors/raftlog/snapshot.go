@@ -22,7 +22,7 @@ type truncated struct{ err error }
 func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	if l.snapshotting && !l.hurried && (l.storage.wanted || l.bytesSinceSnap >= l.snapshotEvery()/hurryDivisor) {
 		l.hurried = true
-		ctx.Send(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.HurrySnapshot{})
+		ctx.Send(ctx.Runtime().Local(messages.CatalogPath), &messages.HurrySnapshot{})
 	}
 	if l.snapshotting || !l.attached || l.node == nil || l.bytesSinceSnap < l.snapshotEvery() && !l.storage.wanted {
 		return
@@ -32,7 +32,7 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 	}
 	l.snapshotting, l.hurried, l.storage.wanted = true, false, false
 	l.bytesSinceSnap = 0
-	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.TakeSnapshot{})
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.TakeSnapshot{})
 }
 
 // hurryDivisor divides the distance between two snapshots. A snapshot is paced until the log has grown by that much.
@@ -101,7 +101,7 @@ func (l *Log) beginInstall(ctx *runtime.Context, m *raftpb.Message) bool {
 		return true
 	}
 	l.install = m
-	ctx.Request(ctx.Runtime().Local(l.cfg.CatalogPath), &messages.InstallSnapshot{
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.InstallSnapshot{
 		Node: string(l.peers.nodes[m.GetFrom()]), Index: meta.GetIndex(), Term: meta.GetTerm(), ConfState: conf,
 	})
 	return true
@@ -139,7 +139,7 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 	}
 	l.install = nil
 	ctx.Log().Warn("a snapshot of the master could not be installed; requesting another", "error", err)
-	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.GetFrom()], l.cfg.Path), &messages.SnapshotRefused{
+	ctx.Send(ctx.Runtime().Peer(l.peers.nodes[in.GetFrom()], messages.LogPath), &messages.SnapshotRefused{
 		From: l.cfg.RaftID, Index: in.GetSnapshot().GetMetadata().GetIndex(), Error: messages.FromError(err),
 	})
 }

@@ -39,7 +39,7 @@ func TestLog_ANewcomerGetsTheSnapshotAndWhatFollows(t *testing.T) {
 	for name, trouble := range map[string]func(r *rig, m, newcomer *member){
 		"nothing goes wrong":             func(*rig, *member, *member) {},
 		"two installations fail":         func(_ *rig, _, newcomer *member) { newcomer.broken = 2 },
-		"its log fails during the first": func(_ *rig, _, newcomer *member) { newcomer.node.Fail("log") },
+		"its log fails during the first": func(_ *rig, _, newcomer *member) { newcomer.node.Fail(messages.LogPath) },
 		"its catalog ends during the first": func(r *rig, _, newcomer *member) {
 			newcomer.unheard = 1
 			r.until("nothing is installed", func() bool { return newcomer.unheard == 0 })

@@ -33,6 +33,6 @@ func (l *Log) reportStandby(ctx *runtime.Context) {
 	}
 	if now != l.standby {
 		l.standby = now
-		ctx.Send(ctx.Runtime().Local(l.cfg.CoordinatorPath), now.message())
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), now.message())
 	}
 }

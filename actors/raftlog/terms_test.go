@@ -21,7 +21,7 @@ func withBareLog(t *testing.T, f func(*runtime.Context, *Log)) uint64 {
 	require.NoError(t, disk.SetHardState(l.state))
 	world, done := sim.NewWorld(1, sim.Options{}), false
 	world.Client("n")
-	_, err := world.Node("n").Runtime().SpawnRoot("log", func() runtime.Actor {
+	_, err := world.Node("n").Runtime().SpawnRoot(messages.LogPath, func() runtime.Actor {
 		return actorFunc(func(ctx *runtime.Context, _ any) {
 			node, err := raft.NewRawNode(&raft.Config{
 				ID: 1, ElectionTick: 10, HeartbeatTick: 1, MaxInflightMsgs: 1, Storage: disk,

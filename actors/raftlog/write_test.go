@@ -36,7 +36,7 @@ func TestLog_WhatWasAppliedAnywhereIsAppliedEverywhereWhateverCrashes(t *testing
 			case 2:
 				m.restart(false)
 			case 3:
-				victim.node.Fail("log")
+				victim.node.Fail(messages.LogPath)
 			case 4:
 				victim.reload()
 			}

@@ -204,7 +204,7 @@ func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) 
 // unlessLinked returns nil if a change was refused because only a link may make it: in its target, or in one of its
 // uploads. The link brings it back.
 func unlessLinked(err error) error {
-	switch messages.FromError(err).GetDetails()[model.DetailReason] {
+	switch model.ReasonOf(err) {
 	case "link_target", "link_upload_ended":
 		return nil
 	}

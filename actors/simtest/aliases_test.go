@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/messages"
 )
@@ -29,7 +28,7 @@ func TestStory_OlderNodesAndNewerOnesReachEachOthersRepair(t *testing.T) {
 		})
 	})
 	require.NoError(t, err)
-	for round, fails := range []string{"nobody", actors.RepairPath, actors.MasterPath} {
+	for round, fails := range []string{"nobody", messages.RepairPath, messages.MasterPath} {
 		master.node.Fail(fails)
 		p.story.world.Run(2 * time.Second)
 		p.rt.(runtime.Host).System().Root.Send(asker, &messages.ListJobs{Header: &messages.Header{}})
@@ -38,7 +37,7 @@ func TestStory_OlderNodesAndNewerOnesReachEachOthersRepair(t *testing.T) {
 	}
 	for _, h := range p.story.hosts {
 		if h != master {
-			assert.Equal(t, old, h.node.Runtime().Master(actors.RepairPath).Id)
+			assert.Equal(t, old, h.node.Runtime().Master(messages.RepairPath).Id)
 		}
 	}
 	assert.NotContains(t, master.node.Actors(), old)

@@ -42,9 +42,6 @@ func (s *story) checkCopiesRows(c *rules.Catalog) {
 	}
 	w.newest = place
 	now := make(map[uint64]int)
-	if w.seen == nil {
-		w.seen = make(map[uint64]bool)
-	}
 	for _, row := range c.Volumes() {
 		w.seen[row.Id] = true
 		if row.State == messages.VolumeState_OPEN {
@@ -91,11 +88,10 @@ func (s *story) watchBandwidth() {
 // whole reports whether every volume has the copies it should (invariant 11), and
 // what is missing otherwise.
 func (s *story) whole() (bool, string) {
-	m := s.master()
-	if m == nil || m.catalog == nil {
+	c := s.masterCatalog()
+	if c == nil {
 		return false, "there is no master"
 	}
-	c := m.catalog
 	able, hostOf := make(map[string]bool), make(map[string]string)
 	nodes, workers := c.Workers()
 	for i, w := range workers {

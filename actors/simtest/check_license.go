@@ -9,8 +9,8 @@ func (s *story) checkLicense() {
 		return
 	}
 	if !s.world.RunUntil(func() bool {
-		m := s.master()
-		return m != nil && m.catalog != nil && !m.catalog.Cluster().GetLicense().GetExpired()
+		c := s.masterCatalog()
+		return c != nil && !c.Cluster().GetLicense().GetExpired()
 	}, time.Minute) {
 		s.violate("a clock that was wrong for a while has ended the licence for good")
 	}

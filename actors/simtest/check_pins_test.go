@@ -164,7 +164,8 @@ func (w *spaceWorld) checkBackups() {
 				continue
 			}
 			if !slices.ContainsFunc(w.a.hosts, func(h *host) bool {
-				_, err := h.data.Volumes.CheckRecord(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C)
+				_, err := h.data.Volumes.ReadBody(model.VolumeID(e.Volume), e.Offset, e.RecordBytes, e.HeaderCrc32C,
+					0, e.BodyBytes, nil)
 				return err == nil
 			}) {
 				w.a.violate("pinned content is unreadable: backup %d needs %v for %s", b.pin, e, named.Path)

@@ -77,11 +77,7 @@ func (s *story) checkReserved() {
 		return
 	}
 	a := &auditor{story: s}
-	rt := s.world.Client("auditor").Runtime()
-	if _, err := rt.SpawnRoot("auditor", func() runtime.Actor { return a }); err != nil {
-		s.violate("the auditor did not start: %v", err)
-		return
-	}
+	s.spawn("auditor", "auditor", func() runtime.Actor { return a })
 	if !s.world.RunUntil(func() bool { return a.released && a.verified }, quota.Lease+time.Minute) {
 		s.violate("%d bytes are still reserved although nobody writes, or usage was not verified (%v)",
 			a.reserved, a.verified)
@@ -101,9 +97,7 @@ type auditDue struct{}
 // Receive sends the polls and checks the replies.
 func (a *auditor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
-	case *actor.Started:
-		a.sendRequest(ctx)
-	case auditDue:
+	case *actor.Started, auditDue:
 		a.sendRequest(ctx)
 	case *messages.ListQuotasReply:
 		if m.Error != nil {

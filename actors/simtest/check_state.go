@@ -22,7 +22,10 @@ type watched struct {
 type at struct{ generation, index uint64 }
 
 func newWatched() watched {
-	return watched{masters: make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64)}
+	return watched{
+		masters: make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64),
+		copies: copiesWatch{seen: make(map[uint64]bool)},
+	}
 }
 
 // keepWatch checks every catalog and every worker's epoch in short intervals.
@@ -95,27 +98,17 @@ var missedAt = map[messages.WorkerState]uint32{
 // states (invariant 11).
 func (s *story) checkAgreement() bool {
 	agree := func() bool {
-		var first *rules.Catalog
-		for _, h := range s.holders() {
-			if first == nil {
-				first = h.catalog
-			}
-			if h.catalog.Applied() != first.Applied() {
-				return false
-			}
-		}
-		return first != nil
+		all := s.holders()
+		differs := func(h *host) bool { return h.catalog.Applied() != all[0].catalog.Applied() }
+		return len(all) > 0 && !slices.ContainsFunc(all, differs)
 	}
 	if !s.world.RunUntil(agree, time.Minute) {
 		s.violate("the catalogs do not reach the same index: %s", s.state())
 		return false
 	}
-	var hash []byte
-	for _, h := range s.holders() {
-		if hash == nil {
-			hash = h.catalog.StateHash()
-		}
-		if !bytes.Equal(hash, h.catalog.StateHash()) {
+	all := s.holders()
+	for _, h := range all {
+		if !bytes.Equal(all[0].catalog.StateHash(), h.catalog.StateHash()) {
 			s.violate("catalogs differ at index %d", h.catalog.Applied())
 		}
 		for _, problem := range h.catalog.Verify() {

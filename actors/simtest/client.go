@@ -212,11 +212,6 @@ func (c *client) statDirectly(entry *host) *messages.StatReply {
 	return entry.data.Lookups.Stat(stat)
 }
 
-// gateway returns the gateway of entry.
-func (c *client) gateway(ctx *runtime.Context) *actor.PID {
-	return ctx.Runtime().Peer(c.entry().name, gatewayPath)
-}
-
 // entry returns this client's host, or another host if that one is gone.
 func (c *client) entry() *host {
 	entry := c.story.hosts[c.at]

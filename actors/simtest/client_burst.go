@@ -48,7 +48,7 @@ func (c *client) prepareBurst(s *step) {
 
 // sendBurst sends all writes of the burst without waiting for replies.
 func (c *client) sendBurst(ctx *runtime.Context) {
-	b, to := c.now.burst, c.gateway(ctx)
+	b, to := c.now.burst, ctx.Runtime().Peer(c.entry().name, gatewayPath)
 	b.first, b.left = c.request+1, len(b.sent)
 	for _, req := range b.requests {
 		c.request++

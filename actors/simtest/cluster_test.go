@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/messages"
 )
 
@@ -266,7 +265,7 @@ func TestStory_AWorkerObeysNobodyOfAnOlderEpoch(t *testing.T) {
 	}
 }
 
-const workerPath = actors.WorkerPath
+const workerPath = messages.WorkerPath
 
 func TestStory_AWorkerThatLeftIsNotTakenInAgain(t *testing.T) {
 	p := newClusterProbe(t, 5, 4)

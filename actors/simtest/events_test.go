@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/actors"
 	"tiercel/cluster/events"
 	"tiercel/cluster/history"
 	"tiercel/messages"
@@ -74,7 +73,7 @@ func TestStory_TheHistoryOutlivesTheMaster(t *testing.T) {
 		p := newProbeOf(t, Params{Seed: 2702, Nodes: nodes, Still: true, History: true})
 		hourOn := func(h *host) history.Series {
 			p.host = h
-			return ask[*messages.ReadHistoryReply](p, actors.HistoryPath,
+			return ask[*messages.ReadHistoryReply](p, messages.HistoryPath,
 				&messages.ReadHistory{Header: p.header()}).Points.Hour
 		}
 		p.story.world.Run(45 * time.Second)

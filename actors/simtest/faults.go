@@ -198,13 +198,7 @@ func (s *story) partitionSpan() time.Duration { return s.duration(100*time.Milli
 
 // cutOff partitions a node from all others; its clients still reach it.
 func (s *story) cutOff(h *host) {
-	var pairs [][2]*host
-	for _, other := range s.currentHosts() {
-		if other != h {
-			pairs = append(pairs, [2]*host{h, other}, [2]*host{other, h})
-		}
-	}
-	s.cutFor(pairs, s.partitionSpan())
+	s.partition([]*host{h}, slices.DeleteFunc(s.currentHosts(), func(other *host) bool { return other == h }))
 }
 
 // cutOneWay cuts either the outgoing or the incoming direction between a node and some of its peers.
@@ -227,9 +221,14 @@ func (s *story) cutInTwo() {
 	living := s.currentHosts()
 	s.world.Rand().Shuffle(len(living), func(i, j int) { living[i], living[j] = living[j], living[i] })
 	at := 1 + s.world.Rand().IntN(max(1, len(living)-1))
+	s.partition(living[:at], living[at:])
+}
+
+// partition cuts both directions between two groups of hosts for a while.
+func (s *story) partition(these, those []*host) {
 	var pairs [][2]*host
-	for _, a := range living[:at] {
-		for _, b := range living[at:] {
+	for _, a := range these {
+		for _, b := range those {
 			pairs = append(pairs, [2]*host{a, b}, [2]*host{b, a})
 		}
 	}

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -27,10 +28,7 @@ func (s *story) enlarge() {
 // sendRequest sends an operator's request to some node and waits for no answer.
 func (s *story) sendRequest(msg proto.Message) {
 	if s.operator == nil {
-		s.operator = s.world.Client("operator").Runtime()
-		if _, err := s.operator.SpawnRoot("operator", func() runtime.Actor { return &operator{} }); err != nil {
-			s.violate("the operator did not start: %v", err)
-		}
+		s.operator = s.spawn("operator", "operator", func() runtime.Actor { return &operator{} }).Runtime()
 	}
 	h := s.anyHost()
 	host := s.operator.(runtime.Host)
@@ -104,7 +102,6 @@ func (s *story) flip() {
 			choices = append(choices, func() {
 				if err := h.node.FS().Damage(name, at); err == nil {
 					s.corruptedOn[row.Id] = m.Node // corrupt at most one copy of each volume
-					s.flipped = true
 					s.count("byte flipped")
 					if row.State == messages.VolumeState_OPEN {
 						s.count("byte of an open volume flipped")
@@ -128,23 +125,12 @@ func (s *story) undrain() {
 // scrubAll runs a scrub after the faults have ended, if any copy was corrupted.
 func (s *story) scrubAll() {
 	s.undrain()
-	if !s.flipped {
+	if len(s.corruptedOn) == 0 {
 		return
 	}
-	scrubbed := func() bool {
-		m := s.master()
-		if m == nil || m.catalog == nil {
-			return false
-		}
-		for _, j := range m.catalog.Jobs() {
-			if j.Kind == messages.JobKind_SCRUB && j.Id > s.faultsEndedAt && j.State == messages.JobState_DONE {
-				return true
-			}
-		}
-		return false
-	}
-	if m := s.master(); m != nil && m.catalog != nil {
-		s.faultsEndedAt = m.catalog.Applied()
+	var faultsEndedAt uint64
+	if c := s.masterCatalog(); c != nil {
+		faultsEndedAt = c.Applied()
 	}
 	asked := time.Duration(0)
 	if !s.world.RunUntil(func() bool {
@@ -152,7 +138,10 @@ func (s *story) scrubAll() {
 			asked = now
 			s.sendRequest(&messages.StartScrub{Header: s.header()})
 		}
-		return scrubbed()
+		c := s.masterCatalog()
+		return c != nil && slices.ContainsFunc(c.Jobs(), func(j *messages.JobRow) bool {
+			return j.Kind == messages.JobKind_SCRUB && j.Id > faultsEndedAt && j.State == messages.JobState_DONE
+		})
 	}, 5*time.Minute) {
 		s.violate("a scrub does not end: %s", s.state())
 	}

@@ -61,21 +61,19 @@ func blob(value string, size int) []byte {
 }
 
 // values finds a value by the checksum and size of its content.
-type values struct {
-	byContent map[contentKey]string
-}
+type values map[contentKey]string
 
 type contentKey struct {
 	crc  uint32
 	size uint64
 }
 
-func (v *values) add(value string, content []byte) {
-	v.byContent[contentKey{crc32.Checksum(content, castagnoli), uint64(len(content))}] = value
+func (v values) add(value string, content []byte) {
+	v[contentKey{crcOf(content), uint64(len(content))}] = value
 }
 
-func (v *values) find(crc uint32, size uint64) (string, bool) {
-	value, ok := v.byContent[contentKey{crc, size}]
+func (v values) find(crc uint32, size uint64) (string, bool) {
+	value, ok := v[contentKey{crc, size}]
 	return value, ok
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -97,10 +98,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.MaxVolumeBytes = 64 << 10
 	opt.ReserveBytes = 0
 	opt.HashEvery = 10
-	opt.ArchiveEvery, opt.CheckpointAfter = 250*time.Millisecond, 6
-	if every := h.story.params.ArchiveEvery; every > 0 {
-		opt.ArchiveEvery = every
-	}
+	opt.ArchiveEvery, opt.CheckpointAfter = cmp.Or(h.story.params.ArchiveEvery, 250*time.Millisecond), 6
 	if h.story.params.NoArchive {
 		opt.ArchiveEvery = 0
 	}
@@ -222,13 +220,7 @@ func (s *story) holders() []*host {
 
 // currentHosts are the hosts that have not been replaced.
 func (s *story) currentHosts() []*host {
-	var out []*host
-	for _, h := range s.hosts {
-		if !h.gone {
-			out = append(out, h)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(s.hosts), func(h *host) bool { return h.gone })
 }
 
 // anyHost draws a host that has not been replaced.
@@ -251,6 +243,14 @@ func (s *story) master() *host {
 	return s.hostOf(newest.GetMaster())
 }
 
+// masterCatalog returns the catalog of the master, or nil.
+func (s *story) masterCatalog() *rules.Catalog {
+	if m := s.master(); m != nil {
+		return m.catalog
+	}
+	return nil
+}
+
 func (s *story) hostOf(node string) *host {
 	for _, h := range s.hosts {
 		if string(h.name) == node {
@@ -262,12 +262,7 @@ func (s *story) hostOf(node string) *host {
 
 // serving reports whether every host runs and takes requests.
 func (s *story) serving() bool {
-	for _, h := range s.currentHosts() {
-		if !h.node.Up() || !h.ready {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.currentHosts(), func(h *host) bool { return !h.node.Up() || !h.ready })
 }
 
 // formed reports whether n workers are in the catalog, the right number of voters

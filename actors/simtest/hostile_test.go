@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"tiercel/actors"
+	"tiercel/messages"
 	"tiercel/messages/messagetest"
 )
 
@@ -33,12 +33,12 @@ func travellers() []protoreflect.MessageType {
 // targets are the paths of the actors of a node, and some that nobody has.
 func targets(p *probe) []string {
 	out := []string{
-		"node", "node/member", "node/log", "node/catalog", actors.WorkerPath, actors.GatewayPath, "node/master",
+		"node", "node/member", "node/log", "node/catalog", messages.WorkerPath, messages.GatewayPath, "node/master",
 		"node/master/coordinator", "node/master/controller", "node/master/foreman", "node/master/compactor",
-		"node/master/bursar", "node/master/archivist", actors.RepairPath, actors.PlacementPath, "nobody", "",
+		"node/master/bursar", "node/master/archivist", messages.RepairPath, messages.PlacementPath, "nobody", "",
 	}
 	for _, v := range p.story.catalogAt(0).Volumes() {
-		out = append(out, fmt.Sprintf("%s/volume/%d.%d", actors.WorkerPath, v.Id, v.Generation))
+		out = append(out, fmt.Sprintf("%s/volume/%d.%d", messages.WorkerPath, v.Id, v.Generation))
 	}
 	return out
 }

@@ -10,13 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/messages"
 )
 
 func jobPath(j *messages.JobRow) string {
-	return fmt.Sprintf("%s/%s/%d", actors.MasterPath, strings.ToLower(j.Kind.String()), j.Id)
+	return fmt.Sprintf("%s/%s/%d", messages.MasterPath, strings.ToLower(j.Kind.String()), j.Id)
 }
 
 // runs reports whether a node has an actor at path.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -53,7 +52,7 @@ func (s *site) handOver() {
 	nodes, rows := old.catalog.Workers()
 	next := rows[(slices.Index(nodes, string(n.Node()))+1)%len(rows)]
 	n.Go(func() {
-		n.Ask(n.ctx, n.Local(actors.LogPath),
+		n.Ask(n.ctx, n.Local(messages.LogPath),
 			&messages.TransferLeadership{Header: &messages.Header{}, RaftId: next.RaftId})
 	})
 	s.both.until("another node is the master", func() bool { return s.master() != nil && s.master() != old })

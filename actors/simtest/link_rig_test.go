@@ -9,7 +9,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/actors/edge"
 	"tiercel/actors/links"
 	"tiercel/actors/recovery"
@@ -111,7 +110,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
 		StepTimeout: stepTimeout, Now: c.Now,
-		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, actors.WorkerPath) },
+		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 	})
 	n.links = links.New(links.Config{
 		Cluster: n.edge, Env: c, Log: rt.Log(), PieceBytes: pieceBytes,

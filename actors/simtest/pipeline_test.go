@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime/sim"
 	"tiercel/messages"
 )
@@ -17,7 +16,7 @@ import (
 func (s *story) failPipelines() {
 	for _, h := range s.hosts {
 		for _, peer := range s.hosts {
-			h.node.Fail(actors.WorkerPath + "/pipeline/" + string(peer.name))
+			h.node.Fail(messages.WorkerPath + "/pipeline/" + string(peer.name))
 		}
 	}
 }

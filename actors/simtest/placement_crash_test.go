@@ -9,11 +9,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/messages"
 )
 
-func (p *probe) crashPlacement() { p.story.master().node.Fail(actors.PlacementPath) }
+func (p *probe) crashPlacement() { p.story.master().node.Fail(messages.PlacementPath) }
 
 // The crashes fall on different moments of the workers' report interval.
 func TestStory_ACrashOfPlacementChangesNoExplanationAndMovesNoVolume(t *testing.T) {

@@ -51,8 +51,8 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 	q.host = h
 	in := q.inside()
 	return edge.New(edge.Config{
-		Asker: asker{in}, Gateway: in.rt.Local(actors.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
-		Worker:     func(n model.NodeID) *actor.PID { return in.rt.Peer(n, actors.WorkerPath) },
+		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
+		Worker:     func(n model.NodeID) *actor.PID { return in.rt.Peer(n, messages.WorkerPath) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
 	})
 }

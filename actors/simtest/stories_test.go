@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors"
 	"tiercel/messages"
 )
 
@@ -170,7 +169,7 @@ func TestStory_AnyActorMayFailAndNothingAcknowledgedIsLost(t *testing.T) {
 				require.Nil(t, p.put("/models/a", value, nil).Error)
 				p.host.node.Fail(path)
 				p.story.world.Run(time.Duration(round) * 20 * time.Millisecond)
-				if path == actors.NodePath { // its children lose their mailboxes, and the probe does not retry
+				if path == messages.NodePath { // its children lose their mailboxes, and the probe does not retry
 					p.story.world.Run(time.Second)
 				}
 				assert.Equal(t, value, p.value("/models/a"))

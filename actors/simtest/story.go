@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/license"
+	"tiercel/messages"
 )
 
 // Params of one run. The zero Faults is a run without any.
@@ -73,14 +73,12 @@ type story struct {
 	corruptedOn   map[uint64]string // node with the corrupted copy, by volume
 	scrubbed      bool              // the final scrub has run
 	operator      runtime.Runtime
-	faultsEndedAt uint64 // log index at which the faults had ended
-	batches       bool   // clients send some of their puts together
+	batches       bool // clients send some of their puts together
 	// pipelined: clients send some of their writes to one path without waiting for answers.
 	pipelined  bool
 	chaotic    bool          // messages are lost and reordered
 	chaosEnded time.Duration // when chaos last ended
 	quotas     bool          // an operator limits the clients' tenant
-	flipped    bool          // a copy was corrupted
 	watch      watched
 }
 
@@ -113,7 +111,7 @@ func Run(p Params) Outcome {
 // newStory makes an empty world.
 func newStory(p Params) *story {
 	s := &story{
-		params: p, fired: make(map[string]int), values: values{byContent: make(map[contentKey]string)},
+		params: p, fired: make(map[string]int), values: values{},
 		seen: make(map[string]bool), corruptedOn: make(map[uint64]string),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}
@@ -133,18 +131,21 @@ func newStory(p Params) *story {
 }
 
 func (s *story) addClient(i int) {
-	n := s.world.Client(fmt.Sprintf("client-%d", i))
-	s.clients = append(s.clients, n)
-	rt := n.Runtime()
-	_, err := rt.SpawnRoot("client", func() runtime.Actor {
+	s.clients = append(s.clients, s.spawn(fmt.Sprintf("client-%d", i), "client", func() runtime.Actor {
 		return &client{
 			story: s, number: i, random: rand.New(rand.NewPCG(s.params.Seed, uint64(i)+1)), at: i % len(s.hosts),
 			left: s.params.Operations, seen: make(map[string]uint64), shown: make(map[string]uint64),
 		}
-	})
-	if err != nil {
-		s.violate("the client did not start: %v", err)
+	}))
+}
+
+// spawn runs an actor on a new machine outside of the cluster.
+func (s *story) spawn(machine, name string, p runtime.Producer) *sim.Node {
+	n := s.world.Client(machine)
+	if _, err := n.Runtime().SpawnRoot(name, p); err != nil {
+		s.violate("the %s did not start: %v", name, err)
 	}
+	return n
 }
 
 func (s *story) clientDone() { s.working-- }
@@ -225,16 +226,15 @@ func (s *story) heal() {
 
 // readAll lets a fresh client read every path once.
 func (s *story) readAll() {
-	rt := s.world.Client("reader").Runtime()
 	s.working = 1
-	_, err := rt.SpawnRoot("reader", func() runtime.Actor {
+	s.spawn("reader", "reader", func() runtime.Actor {
 		return &reader{client: client{
 			story: s, number: s.params.Clients, seen: make(map[string]uint64), shown: make(map[string]uint64),
 			random: rand.New(rand.NewPCG(s.params.Seed, 0x72656164)),
 		}}
 	})
-	if err != nil || !s.world.RunUntil(func() bool { return s.working == 0 }, time.Minute) {
-		s.violate("the last reads were not answered (%v)", err)
+	if !s.world.RunUntil(func() bool { return s.working == 0 }, time.Minute) {
+		s.violate("the last reads were not answered")
 	}
 }
 
@@ -263,4 +263,4 @@ func (r *reader) Receive(ctx *runtime.Context, msg any) {
 }
 
 // gatewayPath is the actor to which clients send requests.
-const gatewayPath = actors.GatewayPath
+const gatewayPath = messages.GatewayPath

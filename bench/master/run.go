@@ -7,7 +7,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/messages"
@@ -125,7 +124,7 @@ func (c *cluster) baseline(r *Result) error {
 		c.meter.begin(m)
 		to := actor.NewPID(string(c.meter.node), pid.Id)
 		for i := range baselineBeats {
-			w.send(actors.MemberPath, to, w.heartbeat(uint64(i)))
+			w.send(messages.MemberPath, to, w.heartbeat(uint64(i)))
 			c.world.Run(time.Millisecond)
 		}
 		c.world.Run(time.Second)
@@ -152,7 +151,7 @@ func (c *cluster) join(r *Result, o Options) error {
 		return fmt.Errorf("%d of %d workers were admitted within 30 virtual minutes", c.swarm.accepted, o.Workers)
 	}
 	r.JoinTook = c.world.Elapsed() - from
-	r.JoinMembership = each(c.meter.actor(actors.MembershipPath), o.Workers)
+	r.JoinMembership = each(c.meter.actor(messages.MembershipPath), o.Workers)
 	r.JoinNode = each(c.meter.totalTime(), o.Workers)
 	c.meter.begin(nothing)
 	return nil
@@ -165,19 +164,19 @@ func (c *cluster) serve(r *Result, o Options) error {
 	c.meter.begin(processor)
 	c.world.Run(intervalsMeasured * o.Interval)
 	done()
-	r.Heartbeat = *c.meter.of(actors.MembershipPath, heartbeatName)
+	r.Heartbeat = *c.meter.of(messages.MembershipPath, heartbeatName)
 	if r.Heartbeat.Count < o.Workers*intervalsMeasured*9/10 {
 		return fmt.Errorf("only %d heartbeats of %d workers arrived in %d intervals", r.Heartbeat.Count, o.Workers,
 			intervalsMeasured)
 	}
 	shares := o.Workers * intervalsMeasured
-	r.Membership = each(c.meter.actor(actors.MembershipPath), shares)
-	r.Coordinator = each(c.meter.actor(actors.CoordinatorPath), shares)
-	r.Catalog = each(c.meter.actor(actors.CatalogPath), shares)
+	r.Membership = each(c.meter.actor(messages.MembershipPath), shares)
+	r.Coordinator = each(c.meter.actor(messages.CoordinatorPath), shares)
+	r.Catalog = each(c.meter.actor(messages.CatalogPath), shares)
 	r.Node = each(c.meter.totalTime(), shares)
 	c.meter.begin(allocations)
 	c.world.Run(o.Interval)
-	r.Allocs = *c.meter.of(actors.MembershipPath, heartbeatName)
+	r.Allocs = *c.meter.of(messages.MembershipPath, heartbeatName)
 	c.meter.begin(nothing)
 	return nil
 }
@@ -232,8 +231,8 @@ func (c *cluster) weigh(r *Result) {
 		with = without
 		return freed / int64(r.Workers)
 	}
-	r.MembershipBytes = weight(actors.MembershipPath)
-	r.CoordinatorBytes = weight(actors.CoordinatorPath)
+	r.MembershipBytes = weight(messages.MembershipPath)
+	r.CoordinatorBytes = weight(messages.CoordinatorPath)
 	r.NodeBytes = r.MembershipBytes + r.CoordinatorBytes + weight("node")
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/actors"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
@@ -55,8 +54,8 @@ func (s *swarm) add() *worker {
 	s.workers = append(s.workers, w)
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))
 	registry := w.host().System().ProcessRegistry
-	registry.Add(endpoint(w.member), actors.MemberPath)
-	registry.Add(endpoint(w.orders), actors.WorkerPath)
+	registry.Add(endpoint(w.member), messages.MemberPath)
+	registry.Add(endpoint(w.orders), messages.WorkerPath)
 	return w
 }
 
@@ -113,7 +112,7 @@ func (w *worker) join() {
 	if w.accepted || w.dead {
 		return
 	}
-	w.send(actors.MemberPath, w.peer(actors.MembershipPath), &messages.Greet{
+	w.send(messages.MemberPath, w.peer(messages.MembershipPath), &messages.Greet{
 		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()),
 		RaftId: w.raftID, MaxClusterVersion: upgrade.Newest, Boot: w.raftID, Worker: w.row(),
 	})
@@ -143,7 +142,7 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		w.host().StartTimer(phase, w.beat)
 	case areYouThereName:
 		req := decode(e, &messages.AreYouThere{})
-		w.send(actors.MemberPath, sender, &messages.IAmHere{
+		w.send(messages.MemberPath, sender, &messages.IAmHere{
 			Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
 		})
 	}
@@ -156,7 +155,7 @@ func (w *worker) beat() {
 	}
 	w.beats++
 	w.lastBeat = w.swarm.world.Now()
-	w.send(actors.MemberPath, w.peer(actors.MembershipPath), w.heartbeat(w.beats))
+	w.send(messages.MemberPath, w.peer(messages.MembershipPath), w.heartbeat(w.beats))
 	w.host().StartTimer(w.swarm.interval, w.beat)
 }
 
@@ -210,9 +209,9 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 				r.Volumes = append(r.Volumes, w.copies[id])
 			}
 		}
-		w.send(actors.WorkerPath, sender, r)
+		w.send(messages.WorkerPath, sender, r)
 		if w.master == nil {
-			w.master = actor.NewPID(sender.Address, actors.CoordinatorPath)
+			w.master = actor.NewPID(sender.Address, messages.CoordinatorPath)
 			w.host().StartTimer(time.Duration(w.swarm.world.Rand().Int64N(int64(reportEvery))), w.report)
 		}
 	case openVolumeName:
@@ -221,7 +220,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: volumeStart,
 			Watermark: volumeStart, Writable: true,
 		})
-		w.send(actors.WorkerPath, sender, &messages.OpenVolumeReply{
+		w.send(messages.WorkerPath, sender, &messages.OpenVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
 		})
 	case fenceVolumeName:
@@ -229,7 +228,7 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		if c := w.copies[m.Volume]; c != nil {
 			c.Writable, c.Fenced, c.Sealed = false, true, true
 		}
-		w.send(actors.WorkerPath, sender, &messages.FenceVolumeReply{
+		w.send(messages.WorkerPath, sender, &messages.FenceVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation, Node: node,
 			Watermark: volumeStart, Digest: []byte("empty"),
 		})
@@ -243,14 +242,14 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		if len(digest) == 0 {
 			digest = []byte("empty")
 		}
-		w.send(actors.WorkerPath, sender, &messages.SettleVolumeReply{
+		w.send(messages.WorkerPath, sender, &messages.SettleVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
 			ReplicaGen: m.ReplicaGen, Node: node, End: m.SealedEnd, Digest: digest,
 		})
 	case dropCopyName:
 		m := decode(e, &messages.DropCopy{})
 		delete(w.copies, m.Volume)
-		w.send(actors.WorkerPath, sender, &messages.DropCopyReply{
+		w.send(messages.WorkerPath, sender, &messages.DropCopyReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
 		})
 	}

@@ -114,9 +114,16 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return ""
 	}
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Code
 	}
 	return CodeInternal
+}
+
+// ReasonOf returns the DetailReason of the first Error in err's chain, or "".
+func ReasonOf(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Details[DetailReason]
+	}
+	return ""
 }

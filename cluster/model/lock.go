@@ -1,6 +1,9 @@
 package model
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // LockMode says who may end the retention of a version early.
 type LockMode uint32
@@ -19,12 +22,8 @@ func (m LockMode) String() string { return lockModeNames[min(m, Compliance)] }
 
 // ParseLockMode is the inverse of String.
 func ParseLockMode(name string) (LockMode, bool) {
-	for mode, known := range lockModeNames {
-		if name == known {
-			return LockMode(mode), true
-		}
-	}
-	return 0, false
+	mode := slices.Index(lockModeNames[:], name)
+	return LockMode(max(mode, 0)), mode >= 0
 }
 
 // MaxRetainUntilUnixMs is the latest end of a retention: the last millisecond of the year 9999.

@@ -1,6 +1,8 @@
 package replication
 
 import (
+	"cmp"
+
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
@@ -15,9 +17,6 @@ type Worker struct {
 	// waits for a newer report. Otherwise it would move too much, and then back again.
 	Outdated bool
 }
-
-// UsedShare returns how much of the worker's disk is in use, 0 to 1; 0 if its size is not known.
-func (w *Worker) UsedShare() float64 { return usedShare(float64(w.Free), w.Total) }
 
 // Copy names one member of one volume.
 type Copy struct {
@@ -58,20 +57,12 @@ const (
 	Check                         // order the worker to read its verified copy, because another one is to be given up
 )
 
-// String returns the kind for logs.
-func (k Kind) String() string {
-	switch k {
-	case AddReplica:
-		return "add member"
-	case Settle:
-		return "settle"
-	case RemoveReplica:
-		return "remove member"
-	case Check:
-		return "check"
-	}
-	return "unknown"
+var kindNames = map[Kind]string{
+	AddReplica: "add member", Settle: "settle", RemoveReplica: "remove member", Check: "check",
 }
+
+// String returns the kind for logs.
+func (k Kind) String() string { return cmp.Or(kindNames[k], "unknown") }
 
 // JobKey names a job by what it does. The zero key means that no job is needed.
 type JobKey struct {

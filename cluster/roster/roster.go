@@ -1,8 +1,8 @@
 package roster
 
 import (
-	"cmp"
 	"slices"
+	"sort"
 
 	"tiercel/messages"
 )
@@ -52,13 +52,7 @@ func (r *Roster) Drop(node string) {
 
 // search is the number of peers that changed at an index or before.
 func (r *Roster) search(at uint64) int {
-	i, _ := slices.BinarySearchFunc(r.peers, at, func(p *messages.Peer, at uint64) int {
-		if p.ChangedAt <= at {
-			return -1
-		}
-		return cmp.Compare(p.ChangedAt, at)
-	})
-	return i
+	return sort.Search(len(r.peers), func(i int) bool { return r.peers[i].ChangedAt > at })
 }
 
 // Newest is the log index of the newest change, 0: none.

@@ -80,11 +80,6 @@ func counted(n int, one, many string) string {
 }
 
 // New returns the shortages that are in after and not in before.
-func New(before, after []string) (out []string) {
-	for _, s := range after {
-		if !slices.Contains(before, s) {
-			out = append(out, s)
-		}
-	}
-	return out
+func New(before, after []string) []string {
+	return slices.DeleteFunc(slices.Clone(after), func(s string) bool { return slices.Contains(before, s) })
 }

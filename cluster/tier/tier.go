@@ -68,37 +68,26 @@ func (t *Table) For(path string) model.Tier {
 
 // Why returns the tier of a path and the reason in words.
 func (t *Table) Why(path string) (tier model.Tier, reason string) {
-	r, kind := t.match(path)
-	switch kind {
-	case bySuffix:
-		return r.tier, "the path ends in " + r.pattern
-	case byPrefix:
-		return r.tier, "the path begins with " + r.pattern
+	r, relation := t.match(path)
+	if relation == "" {
+		return r.tier, "no prefix or suffix of the table matches; such a path is critical, to be safe"
 	}
-	return r.tier, "no prefix or suffix of the table matches; such a path is critical, to be safe"
+	return r.tier, "the path " + relation + " " + r.pattern
 }
 
-// kind says what kind of pattern decided.
-type kind int
-
-const (
-	byDefault kind = iota
-	bySuffix
-	byPrefix
-)
-
-func (t *Table) match(path string) (rule, kind) {
+// match returns the rule that decides, and how the path relates to its pattern, or "" if none matches.
+func (t *Table) match(path string) (_ rule, relation string) {
 	for _, r := range t.suffixes {
 		if strings.HasSuffix(path, r.pattern) {
-			return r, bySuffix
+			return r, "ends in"
 		}
 	}
 	for _, r := range t.prefixes {
 		if strings.HasPrefix(path, r.pattern) {
-			return r, byPrefix
+			return r, "begins with"
 		}
 	}
-	return rule{tier: model.TierCritical}, byDefault
+	return rule{tier: model.TierCritical}, ""
 }
 
 // Copies is how many copies a tier has with replication factor N: critical

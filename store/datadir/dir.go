@@ -132,8 +132,9 @@ func (d *Dir) prepare(random io.Reader, joins bool, judge func(NodeFile) error) 
 	return d.countStart(random, joins)
 }
 
-func layout() []string {
-	dirs := []string{files.LogDir, files.SnapshotsDir, files.QuarantineDir}
+func layout() []string { return withTierDirs(files.LogDir, files.SnapshotsDir, files.QuarantineDir) }
+
+func withTierDirs(dirs ...string) []string {
 	for _, tier := range model.Tiers {
 		dirs = append(dirs, files.TierDir(tier))
 	}
@@ -217,14 +218,10 @@ func IsNew(fsys vfs.FS) (bool, error) {
 		return fresh, err
 	}
 	// An interrupted first start may have written VERSION and nothing else.
-	_, err = fsys.Stat(nodeFile)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
+	if _, err = fsys.Stat(nodeFile); errors.Is(err, fs.ErrNotExist) {
 		return true, nil
-	case err != nil:
-		return false, files.Unavailable(err, "open data directory", "node.yaml cannot be read")
 	}
-	return false, nil
+	return false, files.Unavailable(err, "open data directory", "node.yaml cannot be read")
 }
 
 // emptyTmp removes unfinished files of earlier starts.
@@ -269,58 +266,4 @@ func (d *Dir) Close() error {
 	err := d.lock.Close()
 	d.lock = nil
 	return err
-}
-
-// Quarantine moves a file to quarantine/, with the reason in <name>.reason.txt. Both are durable when it returns nil.
-// It never overwrites a file: if the name is taken, it adds a number.
-func (d *Dir) Quarantine(name, reason string) error {
-	const op = "quarantine"
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if _, err := d.FS.Stat(name); err != nil {
-		code := model.CodeUnavailable
-		if errors.Is(err, fs.ErrNotExist) {
-			code = model.CodeNotFound
-		}
-		return files.Error(code, op, name+" cannot be set aside", err)
-	}
-	target, err := d.freeQuarantineName(path.Base(name))
-	if err != nil {
-		return files.Unavailable(err, op, "quarantine/ cannot be searched")
-	}
-	// Write the reason first, so that no file is there without one.
-	text := fmt.Sprintf("%s was set aside: %s\n", name, reason)
-	if err := files.Replace(d.FS, target+".reason.txt", []byte(text)); err != nil {
-		return files.Unavailable(err, op, "the reason for %s cannot be written", name)
-	}
-	if err := d.FS.Rename(name, target); err != nil {
-		return files.Unavailable(err, op, "%s cannot be moved to %s", name, target)
-	}
-	// Make the new name durable before the removal of the old one.
-	for _, dir := range []string{files.QuarantineDir, path.Dir(name)} {
-		if err := d.FS.SyncDir(dir); err != nil {
-			return files.Unavailable(err, op, "%s/ cannot be synced", dir)
-		}
-	}
-	return nil
-}
-
-func (d *Dir) freeQuarantineName(base string) (string, error) {
-	for n := 1; ; n++ {
-		target := path.Join(files.QuarantineDir, base)
-		if n > 1 {
-			target += fmt.Sprintf(".%d", n)
-		}
-		taken := false
-		for _, name := range []string{target, target + ".reason.txt"} {
-			_, err := d.FS.Stat(name)
-			if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return "", err
-			}
-			taken = taken || err == nil
-		}
-		if !taken {
-			return target, nil
-		}
-	}
 }

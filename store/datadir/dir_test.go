@@ -211,27 +211,10 @@ func TestDataDir_SaysThatItCannotBeWritten(t *testing.T) {
 	}
 }
 
-func TestDataDir_SetsAsideWithTheReasonAndOverwritesNothing(t *testing.T) {
-	storetest.OnEachBackend(t, func(t *testing.T, fsys vfs.FS) {
-		d, err := openDataDir(fsys)
-		require.NoError(t, err)
-		for i, text := range []string{"first", "second"} {
-			storetest.Put(t, fsys, "volumes/t1/7.vol", text)
-			require.NoError(t, d.Quarantine("volumes/t1/7.vol", "reason "+text))
-			name := []string{"quarantine/7.vol", "quarantine/7.vol.2"}[i]
-			assert.Equal(t, text, storetest.Content(t, fsys, name))
-			assert.Contains(t, storetest.Content(t, fsys, name+".reason.txt"), "reason "+text)
-		}
-		storetest.AssertCode(t, model.CodeNotFound, d.Quarantine("volumes/t1/7.vol", "gone"))
-		require.NoError(t, d.Close())
-	})
-}
-
 func TestDataDir_SurvivesACrashAnywhere(t *testing.T) {
 	type acked struct {
 		opened, saved int // incarnations and epochs that were acknowledged
 		id            model.NodeID
-		aside         bool
 	}
 	storetest.CrashSuite{
 		Seeds: 8,
@@ -247,18 +230,6 @@ func TestDataDir_SurvivesACrashAnywhere(t *testing.T) {
 					return a
 				}
 				a.saved = int(d.node.HighestEpoch.Term)
-				if a.saved == 1 {
-					if f, err := fsys.Create("volumes/t1/1.vol"); err != nil || f.Sync() != nil ||
-						fsys.SyncDir("volumes/t1") != nil {
-						return a
-					}
-				}
-				if a.saved == 2 {
-					if d.Quarantine("volumes/t1/1.vol", "a test") != nil {
-						return a
-					}
-					a.aside = true
-				}
 				if d.Close() != nil {
 					return a
 				}
@@ -275,16 +246,6 @@ func TestDataDir_SurvivesACrashAnywhere(t *testing.T) {
 			assert.LessOrEqual(t, int(d.node.HighestEpoch.Term), a.saved+1)
 			if a.opened > 0 {
 				assert.Equal(t, a.id, d.node.NodeID)
-			}
-			names := strings.Join(fsys.Names(), " ")
-			if a.aside {
-				assert.NotContains(t, names, "volumes/t1/1.vol")
-			}
-			if a.aside || strings.Contains(names, "quarantine/1.vol ") {
-				assert.Contains(t, names, "quarantine/1.vol quarantine/1.vol.reason.txt")
-			}
-			if a.saved >= 2 {
-				assert.Contains(t, names, "/1.vol", "a file is never lost on the way")
 			}
 		},
 	}.Run(t)

@@ -43,11 +43,7 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 // lostBeginning returns what is wrong with a bootstrap node's directory that has no snapshots. Such a node writes its
 // first snapshot before anything else.
 func lostBeginning(fsys vfs.FS) (what string, err error) {
-	dirs := []string{files.LogDir}
-	for _, tier := range model.Tiers {
-		dirs = append(dirs, files.TierDir(tier))
-	}
-	for _, dir := range dirs {
+	for _, dir := range withTierDirs(files.LogDir) {
 		names, err := files.ListIfExists(fsys, dir)
 		if err != nil {
 			return "", files.Unavailable(err, "open data directory", "%s/ cannot be listed", dir)

@@ -251,8 +251,5 @@ func (d *Dir) saveNode(n NodeFile) error {
 	if err != nil {
 		return model.Errorf(model.CodeInternal, op, "node.yaml cannot be encoded: %w", err)
 	}
-	if err := files.Replace(d.FS, nodeFile, data); err != nil {
-		return files.Unavailable(err, op, "node.yaml cannot be written")
-	}
-	return nil
+	return files.Unavailable(files.Replace(d.FS, nodeFile, data), op, "node.yaml cannot be written")
 }

@@ -125,10 +125,8 @@ func (d *Dir) moveTree(from, to string) error {
 			return err
 		}
 	}
-	for _, dir := range []string{to, from} {
-		if err := d.FS.SyncDir(dir); err != nil {
-			return err
-		}
+	if err := d.FS.SyncDir(to); err != nil {
+		return err
 	}
-	return nil
+	return d.FS.SyncDir(from)
 }

@@ -20,9 +20,7 @@ type buntIndex struct {
 
 // NewIndex makes an empty index. Its memory, and the ticker that buntdb keeps, are freed by the garbage collector. The
 // index also implements io.Closer to free them immediately.
-func NewIndex() Index { return newBuntIndex() }
-
-func newBuntIndex() *buntIndex {
+func NewIndex() Index {
 	db, err := buntdb.Open(":memory:")
 	must(err)
 	x := &buntIndex{db: db}

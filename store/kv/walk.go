@@ -7,7 +7,7 @@ func (x *buntIndex) Snapshot() Walk {
 	if x.walk != nil {
 		panic("kv: a snapshot walk is under way")
 	}
-	x.walk = &indexWalk{index: x, before: map[string]preimage{}}
+	x.walk = &indexWalk{index: x, before: map[string]string{}}
 	return x.walk
 }
 
@@ -15,16 +15,10 @@ func (x *buntIndex) Snapshot() Walk {
 // saves the old value, and the walk returns that value. The extra cost is proportional to the writes during the walk.
 type indexWalk struct {
 	index  *buntIndex
-	cursor string // keys below it have been returned
-	before map[string]preimage
-	saved  keyHeap // keys in before that existed when the walk began
+	cursor string            // keys below it have been returned
+	before map[string]string // what each changed key held when the walk began
+	saved  keyHeap           // keys in before that existed when the walk began
 	done   bool
-}
-
-// preimage is what a key held when the walk began.
-type preimage struct {
-	value   string
-	existed bool
 }
 
 // changed notes that key was written; previous is what it held, if it existed.
@@ -35,7 +29,7 @@ func (w *indexWalk) changed(key, previous string, existed bool) {
 	if _, saved := w.before[key]; saved {
 		return
 	}
-	w.before[key] = preimage{previous, existed}
+	w.before[key] = previous
 	if existed {
 		heap.Push(&w.saved, key)
 	}
@@ -82,7 +76,7 @@ func (w *indexWalk) emitSaved(emit func(key, value string) bool) bool {
 	key := heap.Pop(&w.saved).(string)
 	old := w.before[key]
 	delete(w.before, key)
-	return emit(key, old.value)
+	return emit(key, old)
 }
 
 // Close implements Walk.

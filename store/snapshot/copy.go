@@ -3,7 +3,6 @@ package snapshot
 import (
 	"errors"
 	"io"
-	"io/fs"
 	"path"
 
 	"tiercel/cluster/model"
@@ -19,18 +18,11 @@ import (
 func ReadPiece(fsys vfs.FS, index, offset uint64, most int) (data []byte, total uint64, err error) {
 	const op = "read snapshot"
 	name := fileName(index)
-	f, err := fsys.OpenReadOnly(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
-	}
+	f, size, err := openFile(fsys, op, name)
 	if err != nil {
-		return nil, 0, files.Unavailable(err, op, "%s cannot be opened", name)
+		return nil, 0, err
 	}
 	defer func() { _ = f.Close() }() // nothing was written
-	size, err := f.Size()
-	if err != nil {
-		return nil, 0, files.Unavailable(err, op, "%s cannot be measured", name)
-	}
 	if offset > uint64(size) {
 		return nil, 0, model.Errorf(model.CodeInvalidArgument, op,
 			"%s has %d bytes; there are none at %d", name, size, offset)
@@ -62,10 +54,7 @@ func WritePiece(fsys vfs.FS, index, offset uint64, data []byte) error {
 		return files.Unavailable(err, op, "%s cannot be opened", name)
 	}
 	_, err = f.WriteAt(data, int64(offset))
-	if err = errors.Join(err, f.Close()); err != nil {
-		return files.Unavailable(err, op, "%s cannot be written at byte %d", name, offset)
-	}
-	return nil
+	return files.Unavailable(errors.Join(err, f.Close()), op, "%s cannot be written at byte %d", name, offset)
 }
 
 // LoadPieces is Load for the file that WritePiece has written. It removes that file.
@@ -92,8 +81,5 @@ func Adopt(fsys vfs.FS, index uint64) error {
 	if err := fsys.Rename(name, fileName(index)); err != nil {
 		return files.Unavailable(err, op, "%s cannot be moved to %s/", name, files.SnapshotsDir)
 	}
-	if err := fsys.SyncDir(files.SnapshotsDir); err != nil {
-		return files.Unavailable(err, op, "%s/ cannot be synced", files.SnapshotsDir)
-	}
-	return nil
+	return files.SyncDir(fsys, op, files.SnapshotsDir)
 }

@@ -93,7 +93,9 @@ const opLoad = "load snapshot"
 // Next verifies one block. When it returns done or an error, the file is closed, and Next must not be called again.
 func (r *Reader) Next() (done bool, err error) {
 	if r.window == nil {
-		err = r.open()
+		var size int64
+		r.file, size, err = openFile(r.fs, opLoad, r.name)
+		r.window = files.NewWindow(r.file, size)
 	}
 	if err == nil {
 		done, err = r.read()
@@ -113,21 +115,21 @@ func (r *Reader) Close() {
 	}
 }
 
-func (r *Reader) open() error {
-	f, err := r.fs.OpenReadOnly(r.name)
+// openFile opens a snapshot's file for reading, and returns its size.
+func openFile(fsys vfs.FS, op, name string) (vfs.File, int64, error) {
+	f, err := fsys.OpenReadOnly(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return model.Errorf(model.CodeNotFound, opLoad, "there is no %s", r.name)
+		return nil, 0, model.Errorf(model.CodeNotFound, op, "there is no %s", name)
 	}
 	if err != nil {
-		return files.Unavailable(err, opLoad, "%s cannot be opened", r.name)
+		return nil, 0, files.Unavailable(err, op, "%s cannot be opened", name)
 	}
-	r.file = f
 	size, err := f.Size()
 	if err != nil {
-		return files.Unavailable(err, opLoad, "%s cannot be measured", r.name)
+		_ = f.Close() // nothing was written
+		return nil, 0, files.Unavailable(err, op, "%s cannot be measured", name)
 	}
-	r.window = files.NewWindow(f, size)
-	return nil
+	return f, size, nil
 }
 
 // explain gives an error of read its code, the file's name and the offset.

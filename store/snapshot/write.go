@@ -1,9 +1,11 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -142,10 +144,7 @@ func (w *Writer) Finish() error {
 	if err := w.write(appendBlock(nil, trailerMagic, trailer)); err != nil {
 		return err
 	}
-	err := w.file.Sync()
-	if closeErr := w.file.Close(); err == nil {
-		err = closeErr
-	}
+	err := cmp.Or(w.file.Sync(), w.file.Close())
 	w.done = true
 	if err == nil {
 		err = w.fs.Rename(w.tmp, fileName(w.index))
@@ -153,9 +152,7 @@ func (w *Writer) Finish() error {
 	if err == nil {
 		err = w.fs.SyncDir(files.SnapshotsDir)
 	}
-	if err != nil {
-		w.failed = files.Unavailable(err, "write snapshot", "snapshot %d cannot be made durable", w.index)
-	}
+	w.failed = files.Unavailable(err, "write snapshot", "snapshot %d cannot be made durable", w.index)
 	return w.failed
 }
 
@@ -184,10 +181,7 @@ func Gone(fsys vfs.FS, index uint64) bool {
 
 // List returns the indexes of the snapshots, the newest last. It does not verify them.
 func List(fsys vfs.FS) ([]uint64, error) {
-	names, err := fsys.List(files.SnapshotsDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	names, err := files.ListIfExists(fsys, files.SnapshotsDir)
 	if err != nil {
 		return nil, files.Unavailable(err, "list snapshots", "%s/ cannot be listed", files.SnapshotsDir)
 	}
@@ -204,24 +198,14 @@ func List(fsys vfs.FS) ([]uint64, error) {
 func RemoveBelow(fsys vfs.FS, index uint64) error {
 	const op = "remove snapshots"
 	indexes, err := List(fsys)
-	if err != nil {
+	older, _ := slices.BinarySearch(indexes, index)
+	if err != nil || older == 0 {
 		return err
 	}
-	removed := false
-	for _, i := range indexes {
-		if i >= index {
-			break
-		}
+	for _, i := range indexes[:older] {
 		if err := fsys.Remove(fileName(i)); err != nil {
 			return files.Unavailable(err, op, "%s cannot be removed", fileName(i))
 		}
-		removed = true
 	}
-	if !removed {
-		return nil
-	}
-	if err := fsys.SyncDir(files.SnapshotsDir); err != nil {
-		return files.Unavailable(err, op, "%s/ cannot be synced", files.SnapshotsDir)
-	}
-	return nil
+	return files.SyncDir(fsys, op, files.SnapshotsDir)
 }

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"sort"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -52,9 +52,6 @@ func NewDirFS(root string) (*DirFS, error) {
 	}
 	return d, nil
 }
-
-// Root is the absolute path of the directory.
-func (d *DirFS) Root() string { return d.root }
 
 func (d *DirFS) path(op, name string) (string, error) {
 	if !fs.ValidPath(name) {
@@ -163,7 +160,7 @@ func (d *DirFS) List(dir string) ([]string, error) {
 			names = append(names, e.Name())
 		}
 	}
-	sort.Strings(names)
+	slices.Sort(names)
 	return names, nil
 }
 

@@ -1,12 +1,14 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"path"
-	"sort"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -136,18 +138,18 @@ func (m *MemFS) lookup(name string) (*memDir, string, string, error) {
 	return dir, dirName, base, nil
 }
 
+// find returns the inode of an existing file.
+func (m *MemFS) find(name string) (*memInode, error) {
+	dir, _, base, err := m.lookup(name)
+	if err != nil || dir.current[base] == nil {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	}
+	return dir.current[base], nil
+}
+
 // Create implements FS.
 func (m *MemFS) Create(name string) (File, error) {
-	var f *memFile
-	err := m.do("create", name, true, func() error {
-		inode, err := m.create(name)
-		f = &memFile{fs: m, name: name, inode: inode, writable: true}
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return f, nil
+	return m.open("create", name, true, m.create)
 }
 
 func (m *MemFS) create(name string) (*memInode, error) {
@@ -165,27 +167,18 @@ func (m *MemFS) create(name string) (*memInode, error) {
 }
 
 // Open implements FS.
-func (m *MemFS) Open(name string) (File, error) { return m.open(name, true) }
+func (m *MemFS) Open(name string) (File, error) { return m.open("open", name, true, m.find) }
 
 // OpenReadOnly implements FS.
-func (m *MemFS) OpenReadOnly(name string) (File, error) { return m.open(name, false) }
+func (m *MemFS) OpenReadOnly(name string) (File, error) { return m.open("open", name, false, m.find) }
 
-func (m *MemFS) open(name string, writable bool) (File, error) {
-	var f *memFile
-	err := m.do("open", name, false, func() error {
-		dir, _, base, err := m.lookup(name)
-		if err != nil {
-			return err
-		}
-		inode := dir.current[base]
-		if inode == nil && m.dirs[name] != nil {
+func (m *MemFS) open(op, name string, writable bool, inode func(string) (*memInode, error)) (File, error) {
+	f := &memFile{fs: m, name: name, writable: writable}
+	err := m.do(op, name, op == "create", func() (err error) {
+		if f.inode, err = inode(name); errors.Is(err, fs.ErrNotExist) && m.dirs[name] != nil {
 			return syscall.EISDIR
 		}
-		if inode == nil {
-			return fs.ErrNotExist
-		}
-		f = &memFile{fs: m, name: name, inode: inode, writable: writable}
-		return nil
+		return err
 	})
 	if err != nil {
 		return nil, err
@@ -266,22 +259,17 @@ func (m *MemFS) MkdirAll(name string) error {
 		if !fs.ValidPath(name) {
 			return fs.ErrInvalid
 		}
-		parent := "."
-		for i := 0; i <= len(name); i++ {
-			if i < len(name) && name[i] != '/' {
+		dir := "."
+		for base := range strings.SplitSeq(name, "/") {
+			parent := dir
+			if dir = path.Join(parent, base); m.dirs[dir] != nil {
 				continue
 			}
-			prefix := name[:i]
-			if m.dirs[prefix] != nil {
-				parent = prefix
-				continue
-			}
-			if m.dirs[parent].current[path.Base(prefix)] != nil {
+			if m.dirs[parent].current[base] != nil {
 				return syscall.ENOTDIR
 			}
-			m.dirs[prefix] = newMemDir()
+			m.dirs[dir] = newMemDir()
 			m.syncDir(parent)
-			parent = prefix
 		}
 		return nil
 	})
@@ -301,16 +289,13 @@ func (m *MemFS) List(dir string) ([]string, error) {
 }
 
 func (m *MemFS) list(dir string) []string {
-	names := make([]string, 0, len(m.dirs[dir].current))
-	for name := range m.dirs[dir].current {
-		names = append(names, name)
-	}
+	names := slices.AppendSeq([]string{}, maps.Keys(m.dirs[dir].current))
 	for name := range m.dirs {
 		if name != "." && path.Dir(name) == dir {
 			names = append(names, path.Base(name)+"/")
 		}
 	}
-	sort.Strings(names)
+	slices.Sort(names)
 	return names
 }
 
@@ -322,16 +307,11 @@ func (m *MemFS) Stat(name string) (FileInfo, error) {
 			info = FileInfo{IsDir: true}
 			return nil
 		}
-		dir, _, base, err := m.lookup(name)
-		if err != nil {
-			return err
+		inode, err := m.find(name)
+		if err == nil {
+			info.Size = int64(len(inode.data))
 		}
-		inode := dir.current[base]
-		if inode == nil {
-			return fs.ErrNotExist
-		}
-		info = FileInfo{Size: int64(len(inode.data))}
-		return nil
+		return err
 	})
 	return info, err
 }

@@ -231,7 +231,7 @@ func (f *memFile) Size() (size int64, err error) {
 // Linked implements File.
 func (f *memFile) Linked() error {
 	return f.do("check", false, func() error {
-		if dir, _, base, err := f.fs.lookup(f.name); err != nil || dir.current[base] != f.inode {
+		if inode, _ := f.fs.find(f.name); inode != f.inode {
 			return ErrUnlinked
 		}
 		return nil

@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"io"
 	"sync"
 	"syscall"
@@ -9,9 +10,7 @@ import (
 // Usage implements FS.
 func (m *MemFS) Usage() (total, free int64, err error) {
 	err = m.do("statfs", ".", false, func() error {
-		if total = m.capacity; total == 0 {
-			total = memDefaultCapacity
-		}
+		total = cmp.Or(m.capacity, memDefaultCapacity)
 		free = max(0, total-m.used)
 		return nil
 	})
@@ -24,11 +23,7 @@ func (m *MemFS) Lock(name string) (io.Closer, error) {
 		if m.locks[name] {
 			return syscall.EWOULDBLOCK
 		}
-		dir, _, base, err := m.lookup(name)
-		if err != nil {
-			return err
-		}
-		if dir.current[base] == nil {
+		if inode, _ := m.find(name); inode == nil {
 			if _, err := m.create(name); err != nil {
 				return err
 			}

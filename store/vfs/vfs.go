@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"slices"
 	"syscall"
 )
 
@@ -68,10 +69,6 @@ var ErrUnlinked = errors.New(
 // IsDiskFailure reports whether err indicates a broken disk, as opposed to a full disk, corrupt content or a missing
 // file.
 func IsDiskFailure(err error) bool {
-	for _, failure := range []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE} {
-		if errors.Is(err, failure) {
-			return true
-		}
-	}
-	return false
+	failures := []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE}
+	return slices.ContainsFunc(failures, func(failure error) bool { return errors.Is(err, failure) })
 }

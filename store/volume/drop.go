@@ -187,17 +187,14 @@ func asideDir(id model.VolumeID, n int) string {
 
 // newestAside returns a volume's newest quarantine directory and its number, which is 0 if there is none.
 func (v *Store) newestAside(id model.VolumeID) (dir string, n int, err error) {
-	names, err := v.fs.List(files.QuarantineDir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", 0, err
-	}
+	names, err := files.ListIfExists(v.fs, files.QuarantineDir)
 	for _, name := range names {
 		number, ok := strings.CutPrefix(strings.TrimSuffix(name, "/"), fmt.Sprintf("volume-%d.", id))
 		if k, err := strconv.Atoi(number); ok && err == nil {
 			n = max(n, k)
 		}
 	}
-	return asideDir(id, n), n, nil
+	return asideDir(id, n), n, err
 }
 
 // finishAside moves the .vol and then the mark to the newest quarantine directory. It syncs the new name before the

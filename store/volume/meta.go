@@ -95,13 +95,6 @@ func encodeVolumeHeader(tier model.Tier, id model.VolumeID) []byte {
 	return le.AppendUint32(buf, 0)
 }
 
-func checkVolumeHeader(p []byte, tier model.Tier, id model.VolumeID) error {
-	if string(p) != string(encodeVolumeHeader(tier, id)) {
-		return fmt.Errorf("the first %d bytes are not the header of volume %d of tier %d", DataStart, id, tier)
-	}
-	return nil
-}
-
 // encode renders the whole .meta file, hints cleared.
 func (m *volumeMeta) encode() []byte {
 	buf := make([]byte, 0, metaFileBytes)

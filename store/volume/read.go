@@ -64,38 +64,6 @@ func (v *Store) ReadBody(
 // DamagedReads returns how often ReadBody has met damage.
 func (v *Store) DamagedReads() uint64 { return v.damagedReads.Load() }
 
-// CheckRecord verifies a whole record, as fsck does for every extent, and
-// returns it without its body.
-func (v *Store) CheckRecord(id model.VolumeID, offset, recordBytes uint64, headerCRC uint32) (Record, error) {
-	const op = "check record"
-	vol, err := v.find(op, id)
-	if err != nil {
-		return Record{}, err
-	}
-	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 {
-		return Record{}, model.Errorf(model.CodeInvalidArgument, op,
-			"a record of %d bytes at %d of volume %d cannot exist", recordBytes, offset, id)
-	}
-	h, err := v.handles.take(vol)
-	if err != nil {
-		return Record{}, vol.readError(offset, recordBytes, err)
-	}
-	defer v.handles.release(h)
-	p := make([]byte, recordBytes)
-	if err := vfs.ReadFull(h.file, p, int64(offset)); err != nil {
-		return Record{}, vol.readError(offset, recordBytes, err)
-	}
-	r := bodyReader{volume: id, recordBytes: int(recordBytes), crc: headerCRC}
-	head, err := r.header(p)
-	if err == nil {
-		err = head.checkBlocks(p[head.bytes():], 0)
-	}
-	if err != nil {
-		return Record{}, vol.readError(offset, recordBytes, err)
-	}
-	return head.record(nil), nil
-}
-
 // errRange means that the range exceeds the record's body.
 var errRange = errors.New("the record's body is shorter than the range")
 

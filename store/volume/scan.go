@@ -1,7 +1,6 @@
 package volume
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -79,14 +78,9 @@ func (m *volumeMeta) intactEnd(r io.ReaderAt, size int64, from uint64) (uint64, 
 // returned as a corrupt error that names volume, offset and count. Bad bytes beyond the intact end are not damage,
 // unless they are below the watermark: they are leftovers of appends that were not acknowledged as durable.
 func (v *Store) Scan(id model.VolumeID, fn func(offset uint64, rec Record, placed Placed) error) error {
-	const op = "scan volume"
-	vol, err := v.find(op, id)
+	vol, f, err := v.openToRead("scan volume", id)
 	if err != nil {
 		return err
-	}
-	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
-	if err != nil {
-		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	state := vol.snapshot()
 	err = scanRecords(f, id, max(state.End, vol.durable()), fn)
@@ -141,25 +135,13 @@ func scanRecords(f vfs.File, id model.VolumeID, promised uint64, fn func(uint64,
 
 // nextRecord finds the next intact record after a bad one at off, or the end of
 // the file.
-func nextRecord(w *files.Window, id model.VolumeID, off int64) (int64, error) {
-	for off++; off < w.Size; off++ {
-		p, err := w.Need(off, files.WindowBytes/2)
-		if err != nil {
-			return 0, err
+func nextRecord(w *files.Window, id model.VolumeID, off int64) (_ int64, err error) {
+	for {
+		if off, err = w.Find(off+1, recordMagic); err != nil || off == w.Size {
+			return off, err
 		}
-		i := bytes.Index(p, le.AppendUint32(nil, recordMagic))
-		if i < 0 {
-			off += int64(max(len(p)-4, 0))
-			continue
-		}
-		off += int64(i)
-		_, _, err = recordAt(w, id, off)
-		if err == nil {
-			return off, nil
-		}
-		if !isMismatch(err) {
-			return 0, err
+		if _, _, err = recordAt(w, id, off); !isMismatch(err) {
+			return off, err
 		}
 	}
-	return w.Size, nil
 }

@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"errors"
 	"io"
 
@@ -140,8 +141,5 @@ func (v *Store) fenced(op string, id model.VolumeID) (*volume, error) {
 }
 
 func closed(f vfs.File, err error) error {
-	if closeErr := f.Close(); err == nil && closeErr != nil {
-		return files.Unavailable(closeErr, "close volume", "a volume cannot be closed")
-	}
-	return err
+	return cmp.Or(err, files.Unavailable(f.Close(), "close volume", "a volume cannot be closed"))
 }

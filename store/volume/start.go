@@ -1,6 +1,8 @@
 package volume
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -126,9 +128,7 @@ func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta b
 	if hasVol {
 		var problem string
 		end, problem = vol.findEnd(v.fs)
-		if damage == "" {
-			damage = problem
-		}
+		damage = cmp.Or(damage, problem)
 	}
 	vol.publish(end, min(vol.meta.watermark, end), damage)
 	return vol, nil
@@ -176,9 +176,10 @@ func (v *volume) scanFile(f vfs.File, name string) (end uint64, damage string, e
 	if err := vfs.ReadFull(f, header, 0); err != nil {
 		return 0, "", err
 	}
-	if err := checkVolumeHeader(header, v.tier, v.id); err != nil {
+	if !bytes.Equal(header, encodeVolumeHeader(v.tier, v.id)) {
 		v.broken = true
-		return 0, fmt.Sprintf("%s is damaged: %v", name, err), nil
+		return 0, fmt.Sprintf("%s is damaged: the first %d bytes are not the header of volume %d of tier %d",
+			name, DataStart, v.id, v.tier), nil
 	}
 	meta, from := v.meta, v.meta.watermark
 	if v.broken {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"tiercel/cluster/model"
+	"tiercel/store/internal/files"
 	"tiercel/store/vfs"
 )
 
@@ -23,7 +24,6 @@ type State struct {
 	Tier           model.Tier
 	ID             model.VolumeID
 	Generation     uint64
-	Start          uint64 // where that generation began
 	ReplicaGen     uint64
 	End            uint64 // the end of the intact records
 	Watermark      uint64 // durable at least up to here
@@ -86,7 +86,7 @@ func (v *volume) publish(end, watermark uint64, damage string) {
 	v.stateMu.Lock()
 	defer v.stateMu.Unlock()
 	v.state = State{
-		Tier: v.tier, ID: v.id, Generation: v.meta.generation, Start: v.meta.start, ReplicaGen: v.meta.replicaGen,
+		Tier: v.tier, ID: v.id, Generation: v.meta.generation, ReplicaGen: v.meta.replicaGen,
 		End: end, Watermark: watermark, Fenced: v.meta.fenced, Sealed: v.meta.sealed, Damage: damage,
 		Broken: v.broken, Partial: v.meta.received && !v.meta.sealed,
 	}
@@ -126,6 +126,16 @@ func (v *Store) find(op string, id model.VolumeID) (*volume, error) {
 		return nil, notHere(op, id)
 	}
 	return vol, nil
+}
+
+// openToRead returns the copy of a volume, and its file for the caller to close.
+func (v *Store) openToRead(op string, id model.VolumeID) (*volume, vfs.File, error) {
+	vol, err := v.find(op, id)
+	if err != nil {
+		return nil, nil, err
+	}
+	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
+	return vol, f, files.Unavailable(err, op, "volume %d cannot be opened", id)
 }
 
 // State returns the state of one copy, and whether it exists.

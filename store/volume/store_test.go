@@ -82,7 +82,7 @@ func TestVolume_ReadsEveryRangeOfEveryRecord(t *testing.T) {
 			}
 			_, err := readBack(v, 9, p, 0, p.BodyBytes+1)
 			storetest.AssertCode(t, model.CodeInvalidArgument, err)
-			rec, err := v.CheckRecord(9, p.Offset, p.RecordBytes, p.HeaderCRC)
+			rec, err := v.Header(9, p.Offset)
 			require.NoError(t, err)
 			assert.Equal(t, recs[i].Path, rec.Path)
 		}
@@ -128,8 +128,6 @@ func TestVolume_AReadTellsDamageFromBehindFromMissing(t *testing.T) {
 		_, err = readBack(v, 4, large, r[0], r[1])
 		storetest.AssertCode(t, model.CodeCorrupt, err, "volume 4", "block 2")
 	}
-	_, err = v.CheckRecord(4, large.Offset, large.RecordBytes, large.HeaderCRC)
-	storetest.AssertCode(t, model.CodeCorrupt, err)
 	storetest.FlipBit(t, fsys, name, int64(small.Offset)+20)
 	_, err = readBack(v, 4, small, 0, 1)
 	storetest.AssertCode(t, model.CodeCorrupt, err)
@@ -159,8 +157,7 @@ func TestVolume_ReopenTruncatesTheTornTail(t *testing.T) {
 		v = openVolumes(t, fsys)
 		s := v.States()[0]
 		assert.Equal(t, State{
-			Tier: 1, ID: 1, Generation: 1, Start: DataStart, ReplicaGen: 10, End: placed[2].Offset,
-			Watermark: DataStart,
+			Tier: 1, ID: 1, Generation: 1, ReplicaGen: 10, End: placed[2].Offset, Watermark: DataStart,
 		}, s)
 		for _, bad := range []struct{ generation, start uint64 }{
 			{1, s.End}, {0, s.End}, {2, s.End + 1}, {2, DataStart - 1},

@@ -13,14 +13,9 @@ import (
 // headers, so rec has no body and bodies are not verified. It skips damaged bytes up to the next intact record, so it
 // may visit records beyond State.End.
 func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) error {
-	const op = "walk volume"
-	vol, err := v.find(op, id)
+	_, f, err := v.openToRead("walk volume", id)
 	if err != nil {
 		return err
-	}
-	f, err := v.fs.OpenReadOnly(volName(vol.tier, id))
-	if err != nil {
-		return files.Unavailable(err, op, "volume %d cannot be opened", id)
 	}
 	size, err := f.Size()
 	if err == nil {

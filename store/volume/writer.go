@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 
 	"tiercel/cluster/model"
@@ -58,17 +59,15 @@ func (w *Writer) AppendBatch(recs []Record, sync bool) (placed []Placed, err err
 	start := v.snapshot().End
 	if err := files.SizeAtLeast(w.file, start); err != nil { // writing past the end would hide the truncation
 		w.poison(err)
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("the file of volume %d was cut by another process; it takes no more appends", v.id),
-			err)
+		return nil, files.Unavailable(err, op,
+			"the file of volume %d was cut by another process; it takes no more appends", v.id)
 	}
 	placed, end, err := w.write(recs, start)
 	if err != nil {
 		if cutErr := w.file.Truncate(int64(start)); cutErr != nil {
 			w.poison(fmt.Errorf("the remains of a failed write could not be truncated: %w", cutErr))
 		}
-		return nil, files.Error(model.CodeUnavailable,
-			op, fmt.Sprintf("volume %d cannot be written at byte %d", v.id, start), err)
+		return nil, files.Unavailable(err, op, "volume %d cannot be written at byte %d", v.id, start)
 	}
 	if sync {
 		if err := w.syncTo(end); err != nil {
@@ -169,9 +168,9 @@ func (w *Writer) syncTo(end uint64) error {
 	v := w.volume
 	if err := w.file.Sync(); err != nil {
 		w.poison(err)
-		return files.Error(model.CodeUnavailable, "sync volume",
-			fmt.Sprintf("volume %d could not be made durable beyond byte %d and takes no more appends", v.id,
-				v.snapshot().Watermark), err)
+		return files.Unavailable(err, "sync volume",
+			"volume %d could not be made durable beyond byte %d and takes no more appends", v.id,
+			v.snapshot().Watermark)
 	}
 	if err := w.keep(end); err != nil {
 		return err
@@ -225,11 +224,5 @@ func (w *Writer) Close() error {
 			err = v.saveMeta(w.volumes.fs, meta)
 		}
 	}
-	if closeErr := v.endWriter(); err == nil {
-		err = closeErr
-	}
-	if err != nil {
-		return files.Error(model.CodeUnavailable, op, fmt.Sprintf("volume %d cannot be closed cleanly", v.id), err)
-	}
-	return nil
+	return files.Unavailable(cmp.Or(err, v.endWriter()), op, "volume %d cannot be closed cleanly", v.id)
 }

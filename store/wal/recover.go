@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -83,30 +82,16 @@ func (r *recoverer) run() error {
 			w.index.last, w.state.Commit)
 	}
 	r.w.segments = live
-	if r.w.opt.ReadOnly {
-		return r.finishReadOnly(void)
-	}
 	for _, s := range void {
 		if err := r.remove(s); err != nil {
 			return err
 		}
 	}
+	if r.w.opt.ReadOnly {
+		r.w.poisoned = errReadOnly
+		return nil
+	}
 	return r.renew()
-}
-
-// finishReadOnly finishes a read-only recovery.
-func (r *recoverer) finishReadOnly(void []*segment) error {
-	r.w.poisoned = errReadOnly
-	if len(r.w.segments) == 0 {
-		r.w.index.reset(0, 0)
-	}
-	for _, s := range void {
-		r.open = slices.DeleteFunc(r.open, func(o *segment) bool { return o == s })
-		if err := s.file.Close(); err != nil {
-			return files.Unavailable(err, "open log", "%s cannot be closed", s.path())
-		}
-	}
-	return nil
 }
 
 // openSegments opens all segment files, oldest first, and checks their headers.
@@ -210,10 +195,7 @@ func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
 // readFrames adds frames up to the end of the file, or up to a torn tail in the newest segment.
 func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 	win := files.NewWindow(s.file, s.size)
-	for off := int64(segmentHeader); ; {
-		if off == s.size {
-			return off, nil
-		}
+	for off := int64(segmentHeader); off != s.size; {
 		f, bytes, err := frameAt(win, off)
 		switch {
 		case files.IsReadFailure(err):
@@ -235,6 +217,7 @@ func (r *recoverer) readFrames(s *segment, newest bool) (end int64, err error) {
 		}
 		off += int64(bytes)
 	}
+	return s.size, nil
 }
 
 func (r *recoverer) addFrame(s *segment, f *frame, off int64, bytes int) error {
@@ -269,10 +252,7 @@ func (r *recoverer) renew() error {
 	old := w.active()
 	if old.padded == segmentHeader {
 		old.durable = old.size
-		if err := w.fs.SyncDir(files.LogDir); err != nil {
-			return files.Unavailable(err, "open log", "log/ cannot be synced")
-		}
-		return nil
+		return files.SyncDir(w.fs, "open log", files.LogDir)
 	}
 	s := &segment{header: old.header}
 	s.seq++
@@ -292,10 +272,10 @@ func (r *recoverer) renew() error {
 	return r.remove(old)
 }
 
-// remove closes and deletes a segment that is void.
+// remove closes a segment that is void, and deletes it unless the log is read-only.
 func (r *recoverer) remove(s *segment) error {
 	r.open = slices.DeleteFunc(r.open, func(o *segment) bool { return o == s })
-	if err := s.file.Close(); err != nil {
+	if err := s.file.Close(); err != nil || r.w.opt.ReadOnly {
 		return files.Unavailable(err, "open log", "%s cannot be closed", s.path())
 	}
 	return removeSegment(r.w.fs, s.path())
@@ -321,17 +301,11 @@ func frameAt(win *files.Window, off int64) (frame, int, error) {
 // durableBeyond reports whether the damage at off is followed by an intact frame that was written when the segment was
 // already durable beyond off.
 func durableBeyond(win *files.Window, off int64) (bool, error) {
-	for at := off + 1; at+frameHeader <= win.Size; at++ {
-		p, err := win.Need(at, files.WindowBytes/2)
-		if err != nil {
+	for at := off; ; {
+		var err error
+		if at, err = win.Find(at+1, frameMagic); err != nil || at+frameHeader > win.Size {
 			return false, err
 		}
-		i := bytes.Index(p, le.AppendUint32(nil, frameMagic))
-		if i < 0 {
-			at += int64(max(len(p)-4, 0))
-			continue
-		}
-		at += int64(i)
 		f, _, err := frameAt(win, at)
 		if files.IsReadFailure(err) {
 			return false, err
@@ -340,7 +314,6 @@ func durableBeyond(win *files.Window, off int64) (bool, error) {
 			return true, nil
 		}
 	}
-	return false, nil
 }
 
 // HoldsEntries reports whether log/ holds anything. A member's log starts after a snapshot, so a segment's name usually

@@ -100,10 +100,7 @@ func removeSegment(fsys vfs.FS, name string) error {
 	if err := fsys.Remove(name); err != nil {
 		return files.Unavailable(err, "truncate log", "%s cannot be removed", name)
 	}
-	if err := fsys.SyncDir(files.LogDir); err != nil {
-		return files.Unavailable(err, "truncate log", "%s/ cannot be synced", files.LogDir)
-	}
-	return nil
+	return files.SyncDir(fsys, "truncate log", files.LogDir)
 }
 
 // TruncateBefore durably deletes the segments whose entries are all below index, except the active one. Entries below

@@ -19,11 +19,6 @@ import (
 type Config struct {
 	Generation, Term uint64 // epoch of this master
 	ClusterID        string
-	// Paths, the same on every node.
-	LogPath         string
-	CatalogPath     string
-	CoordinatorPath string
-	VolumePath      func(volume, generation uint64) string // of a volume's actor on its members
 	// Every is the pause between two pieces of the commit journal; 0: backups only, no archive.
 	Every time.Duration
 	// CheckpointAfter is the number of journal pieces between two checkpoints; 0 means the default.
@@ -71,7 +66,7 @@ type due struct{}
 
 // New makes the actor.
 func New(cfg Config) *Archive {
-	return &Archive{cfg: cfg, Proposer: propose.New(cfg.CoordinatorPath), items: make(map[string]rules.Item)}
+	return &Archive{cfg: cfg, Proposer: propose.New(), items: make(map[string]rules.Item)}
 }
 
 // Receive handles one message; each case is one line.
@@ -215,7 +210,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 	if after == "" {
 		clear(a.items)
 	}
-	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.Lookup{
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: await(a, ctx, a.task, a.onListed),
 		Items: []*messages.LookupItem{
 			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{OpenVolumesOnly: true}}},
@@ -308,7 +303,7 @@ func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
 func (a *Archive) covered(ctx *runtime.Context, index uint64, at time.Time) {
 	a.failure = ""
 	a.covers, a.coverAt = max(a.covers, index), at
-	ctx.Send(ctx.Runtime().Local(a.cfg.CoordinatorPath),
+	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath),
 		&messages.JournalCovers{Index: a.covers, Generation: a.cfg.Generation})
 }
 

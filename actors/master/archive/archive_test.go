@@ -19,13 +19,13 @@ import (
 func TestArchive_CountsTheLagFromWhatAnEarlierMasterHasWritten(t *testing.T) {
 	r := mastertest.New(t, 0)
 	cfg := Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, LogPath: "log", CatalogPath: "catalog",
-		CoordinatorPath: "coordinator", Every: time.Minute,
+		Term: mastertest.Term, Generation: mastertest.Generation,
+		Every: time.Minute,
 	}
 	const behind = 40 * time.Second
 	written := r.World.Now().Add(-behind).UnixMilli()
 	item := rules.Item{Kind: rules.Checkpoint, Generation: 1, Index: 5, Of: 1}
-	r.Spawn("a", "catalog", func(ctx *runtime.Context, msg any) {
+	r.Spawn("a", messages.CatalogPath, func(ctx *runtime.Context, msg any) {
 		if m, ok := msg.(*messages.Lookup); ok && len(m.Items) == 2 {
 			ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{
 				{Kind: &messages.LookupAnswer_Status{Status: r.Status}},

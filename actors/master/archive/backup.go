@@ -107,7 +107,7 @@ func (a *Archive) onReleaseBackup(ctx *runtime.Context, m *messages.ReleaseBacku
 // advanceBackup requests the next thing that a backup lacks.
 func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
 	b.requestedAt = ctx.Now()
-	switch log := ctx.Runtime().Local(a.cfg.LogPath); {
+	switch log := ctx.Runtime().Local(messages.LogPath); {
 	case b.taken != nil:
 		a.setPin(ctx, &messages.SetPin{Id: b.index, Snapshot: b.taken.Index},
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { a.onPinCompleted(ctx, b, o) })

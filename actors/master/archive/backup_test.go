@@ -27,15 +27,17 @@ type backupRig struct {
 
 func newBackupRig(t *testing.T, request *messages.PrepareBackup) *backupRig {
 	r := &backupRig{Rig: mastertest.New(t, 0)}
-	r.Spawn("a", "fake", func(_ *runtime.Context, msg any) {
+	fake := func(_ *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.Commit:
 			r.commands = append(r.commands, m.Commands...)
 		case *messages.WantSnapshot:
 			r.wanted = append(r.wanted, m.Index)
 		}
-	})
-	r.Start("a", "archive", func() runtime.Actor { return New(Config{LogPath: "fake", CoordinatorPath: "fake"}) })
+	}
+	r.Spawn("a", messages.LogPath, fake)
+	r.Spawn("a", messages.CoordinatorPath, fake)
+	r.Start("a", "archive", func() runtime.Actor { return New(Config{}) })
 	request.Header = &messages.Header{}
 	r.send(request)
 	return r

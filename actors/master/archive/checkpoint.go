@@ -19,7 +19,7 @@ type checkpointing struct {
 // beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
 func (a *Archive) beginCheckpoint(ctx *runtime.Context) {
 	a.check = &checkpointing{task: task{what: "write a checkpoint", since: ctx.Now()}}
-	ctx.Request(ctx.Runtime().Local(a.cfg.LogPath), &messages.WantSnapshot{Header: &messages.Header{}})
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.WantSnapshot{Header: &messages.Header{}})
 }
 
 // onSnapshotAdvanced extends the waits for a snapshot, which may take any time as long as it makes progress.
@@ -45,7 +45,7 @@ func (a *Archive) onSnapshot(ctx *runtime.Context, m *messages.SnapshotTaken) {
 }
 
 func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
-	ctx.Request(ctx.Runtime().Local(a.cfg.CatalogPath), &messages.FetchSnapshot{
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.FetchSnapshot{
 		Header: await(a, ctx, &c.task, a.onPiece), Index: c.index, Offset: c.offset,
 	})
 }

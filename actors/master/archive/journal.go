@@ -25,7 +25,8 @@ func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	header := await(a, ctx, a.task, func(ctx *runtime.Context, m *messages.ReadLogReply) {
 		a.onLogRead(ctx, m, from, at)
 	})
-	ctx.Request(ctx.Runtime().Local(a.cfg.LogPath), &messages.ReadLog{Header: header, From: from, Bytes: segmentBytes})
+	ctx.Request(ctx.Runtime().Local(messages.LogPath),
+		&messages.ReadLog{Header: header, From: from, Bytes: segmentBytes})
 }
 
 // onLogRead writes the entries as a journal segment, if they are worth archiving. at is the time of the request.

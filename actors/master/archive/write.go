@@ -20,7 +20,7 @@ func (a *Archive) writeFile(ctx *runtime.Context, t *task, item rules.Item, body
 	header := await(a, ctx, t, func(ctx *runtime.Context, m *messages.BeginReply) {
 		a.appendFile(ctx, t, m.Grants[0], item, body, then)
 	})
-	ctx.Request(ctx.Runtime().Local(a.cfg.CoordinatorPath), &messages.Begin{
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
 		Header: header,
 		Items: []*messages.BeginItem{{
 			Item: header.Request, Tier: uint32(model.TierCritical), Bytes: item.Bytes, Tenant: model.SystemTenant,
@@ -51,7 +51,7 @@ func (a *Archive) appendFile(
 			}
 		}
 	})
-	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), a.cfg.VolumePath(g.Volume, g.Generation)),
+	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.VolumePath(g.Volume, g.Generation)),
 		&messages.AppendRecords{
 			Header: header, Volume: g.Volume, Generation: g.Generation,
 			Items: []*messages.AppendItem{{

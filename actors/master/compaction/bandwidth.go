@@ -12,7 +12,7 @@ func (c *Compactor) requestBandwidth(ctx *runtime.Context, m *move) {
 		c.end(ctx, m)
 		return
 	}
-	ctx.Request(ctx.Runtime().Local(c.cfg.RepairPath), &messages.AskBandwidth{
+	ctx.Request(ctx.Runtime().Local(messages.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: m.id}, Job: c.job.Id, Bytes: m.named.Extent.RecordBytes,
 		Volume: m.named.Extent.Volume,
 	})
@@ -27,12 +27,8 @@ func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGrant
 	case b.Error != nil:
 		c.end(ctx, m)
 	default:
-		c.admitted(ctx, m)
+		m.began = ctx.Now()
+		c.readNext(ctx, m)
+		c.advance(ctx)
 	}
-}
-
-func (c *Compactor) admitted(ctx *runtime.Context, m *move) {
-	m.began = ctx.Now()
-	c.readNext(ctx, m)
-	c.advance(ctx)
 }

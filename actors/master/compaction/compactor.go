@@ -18,14 +18,6 @@ import (
 // Config is set by the node.
 type Config struct {
 	Generation, Term uint64 // epoch of this master
-	// Paths, the same on every node.
-	CatalogPath     string
-	CoordinatorPath string
-	PlacementPath   string
-	WorkerPath      string
-	GatewayPath     string                                 // knows the pins of readers
-	RepairPath      string                                 // grants bandwidth
-	VolumePath      func(volume, generation uint64) string // of a volume's actor on its members
 }
 
 // Compactor is the actor. It does not retry a failed move: the next pass finds the extent again.
@@ -66,7 +58,7 @@ type due struct{}
 // New makes the actor.
 func New(cfg Config) *Compactor {
 	return &Compactor{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
+		Proposer: propose.New(), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
 		readers: readers{nodes: make(map[string]*pinsOf)},
 	}
@@ -114,13 +106,13 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	ctx.After(pause, due{})
 	c.Expire(ctx.Now())
 	c.sweep(ctx)
-	ctx.Request(ctx.Runtime().Local(c.cfg.PlacementPath), &messages.ScoreWorkers{})
+	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreWorkers{})
 }
 
 func (c *Compactor) readRows(ctx *runtime.Context) {
 	c.next++
 	c.lookup = c.next
-	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), messages.StatusLookup(c.lookup, &messages.ClusterStatus{}))
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.lookup, &messages.ClusterStatus{}))
 }
 
 func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
@@ -165,7 +157,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	report := c.space.Report()
 	report.Applied = s.Applied
 	report.Reclaiming = (report.Reclaiming || evicting) && c.job.GetState() != messages.JobState_PAUSED
-	ctx.Send(ctx.Runtime().Local(c.cfg.CoordinatorPath), report)
+	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
 }
 
 // planVolumes retires the volumes that are worth compacting, and starts a pass over the retiring ones.
@@ -234,7 +226,7 @@ func (c *Compactor) drop(ctx *runtime.Context, id uint64) {
 // workers that miss the order.
 func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) {
 	for _, m := range row.Members {
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), c.cfg.WorkerPath), &messages.DropCopy{
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Node), messages.WorkerPath), &messages.DropCopy{
 			Header: &messages.Header{EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term},
 			Volume: row.Id, ReplicaGen: m.ReplicaGen, Cause: "its volume was dropped",
 		})

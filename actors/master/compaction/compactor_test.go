@@ -44,9 +44,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d := &dump{Rig: mastertest.New(t, 2), grant: true}
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	d.cfg = Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "rows", CoordinatorPath: "coordinator",
-		WorkerPath: "worker", GatewayPath: "gateway", RepairPath: "repair", PlacementPath: "placement",
-		VolumePath: func(v, g uint64) string { return fmt.Sprintf("volume-%d.%d", v, g) },
+		Term: mastertest.Term, Generation: mastertest.Generation,
 	}
 	d.Status.Volumes = []*messages.VolumeRow{
 		{Id: 1, Tier: 2, State: messages.VolumeState_RETIRING, RetiredAt: 3, Generation: 1, SealedEnd: 9000,
@@ -65,13 +63,13 @@ func newDump(t *testing.T, extents int) *dump {
 			},
 		})
 	}
-	d.Spawn("m", "rows", d.rows)
-	d.Spawn("m", "coordinator", d.commits)
-	d.Spawn("m", "repair", d.repair)
-	d.Spawn("m", "placement", func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
-	d.Spawn("w-1", "worker", d.worker("w-1"))
-	d.Spawn("w-2", "worker", d.worker("w-2"))
-	d.Spawn("w-1", "volume-9.4", d.primary)
+	d.Lookups = d.rows
+	d.Spawn("m", messages.CoordinatorPath, d.commits)
+	d.Spawn("m", messages.RepairPath, d.repair)
+	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
+	d.Spawn("w-1", messages.WorkerPath, d.worker("w-1"))
+	d.Spawn("w-2", messages.WorkerPath, d.worker("w-2"))
+	d.Spawn("w-1", messages.VolumePath(9, 4), d.primary)
 	return d
 }
 

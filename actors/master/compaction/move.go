@@ -108,7 +108,7 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 	node := m.sources[0]
 	m.sources = m.sources[1:]
 	c.to(ctx, m, moveReading)
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.WorkerPath), &messages.ReadExtent{
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.ReadExtent{
 		Header: &messages.Header{Request: m.id}, Extent: m.named.Extent, To: m.named.Extent.BodyBytes,
 		WithName: m.named.Tenant == "",
 	})
@@ -121,7 +121,7 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	if !rules.Damaged(c.rows[at.Extent.Volume]) {
 		return
 	}
-	ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), &messages.FileUnread{
+	ctx.Send(ctx.Runtime().Local(messages.RepairPath), &messages.FileUnread{
 		Volume: at.Extent.Volume, Tenant: at.Tenant, Path: at.Path, Version: at.Version,
 	})
 	if !c.loggedUnreadable[at.Version] {
@@ -142,7 +142,7 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		return
 	}
 	if model.CodeOf(r.Error.Err("read")) == model.CodeCorrupt && whole(c.rows[m.named.Extent.Volume].MemberOn(r.Node)) {
-		ctx.Send(ctx.Runtime().Peer(model.NodeID(r.Node), c.cfg.WorkerPath), &messages.CheckCopy{
+		ctx.Send(ctx.Runtime().Peer(model.NodeID(r.Node), messages.WorkerPath), &messages.CheckCopy{
 			Volume: m.named.Extent.Volume, Cause: "compaction met damage: " + r.Error.GetMessage(),
 		})
 	}
@@ -156,7 +156,7 @@ func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 		m.named.Tenant, m.named.Path = r.Tenant, r.Path
 	}
 	c.to(ctx, m, moveBeginning)
-	ctx.Request(ctx.Runtime().Local(c.cfg.CoordinatorPath), &messages.Begin{
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
 		Header: &messages.Header{Request: m.id},
 		Items: []*messages.BeginItem{
 			{Item: m.id, Tier: m.tier, Bytes: uint64(len(m.body)), Tenant: m.named.Tenant, Reserved: true},
@@ -178,7 +178,7 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 		}
 		m.target, m.replicas = g.Volume, g.Members
 		c.to(ctx, m, moveAppending)
-		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), c.cfg.VolumePath(g.Volume, g.Generation)),
+		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.VolumePath(g.Volume, g.Generation)),
 			&messages.AppendRecords{
 				Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
 				Items: []*messages.AppendItem{{
@@ -237,7 +237,7 @@ func (c *Compactor) prove(ctx *runtime.Context, m *move) {
 	c.to(ctx, m, moveProving)
 	for _, node := range m.replicas {
 		if !slices.Contains(m.proven, node) {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.WorkerPath), &messages.ReportVolumes{
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.ReportVolumes{
 				Header: &messages.Header{
 					Request: m.id, EpochGeneration: c.cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 				},

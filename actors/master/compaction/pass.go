@@ -75,7 +75,7 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 	case !p.ended:
 		c.next++
 		p.page, p.pageAt = c.next, ctx.Now()
-		ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
+		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 			Header: &messages.Header{Request: p.page}, MinApplied: c.applied,
 			Items: []*messages.LookupItem{{Kind: &messages.LookupItem_FindExtents{
 				FindExtents: &messages.FindExtents{Volumes: p.volumes, After: p.after, Rows: passRows},
@@ -201,14 +201,10 @@ func (c *Compactor) takesWrites(volume uint64) bool {
 // end takes a move out of the window, whether it succeeded or not.
 func (c *Compactor) end(ctx *runtime.Context, m *move) {
 	p := c.pass
-	i := -1
-	if p != nil {
-		i = slices.Index(p.moves, m)
-	}
-	if i < 0 {
+	if p == nil || !slices.Contains(p.moves, m) {
 		return
 	}
-	p.moves = slices.Delete(p.moves, i, i+1)
+	p.moves = slices.DeleteFunc(p.moves, func(other *move) bool { return other == m })
 	p.bytes -= m.named.Extent.BodyBytes
 	c.Cancel(m.proposal)
 	c.advance(ctx)

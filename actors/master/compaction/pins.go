@@ -80,7 +80,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 			if n.waiting.IsZero() {
 				n.waiting = now
 			}
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), c.cfg.GatewayPath), req)
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.GatewayPath), req)
 		}
 	}
 }

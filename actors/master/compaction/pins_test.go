@@ -23,7 +23,7 @@ func newReadersRig(t *testing.T) *readersRig {
 	r := &readersRig{dump: newDump(t, 0), pinned: map[string]bool{}, silent: map[string]bool{}}
 	r.Status.Cluster.ClusterVersion = upgrade.Pins
 	for _, node := range r.Status.WorkerNodes {
-		r.Spawn(node, "gateway", func(ctx *runtime.Context, msg any) {
+		r.Spawn(node, messages.GatewayPath, func(ctx *runtime.Context, msg any) {
 			m, ok := msg.(*messages.ListPins)
 			if !ok || r.silent[node] {
 				return

@@ -89,10 +89,10 @@ func (c *Coordinator) announce(ctx *runtime.Context) {
 	if m.RosterAfter != c.announced[0] {
 		own = c.announcement(ctx, c.announced[0], math.MaxInt) // other members fetch missing changes from this one
 	}
-	ctx.Request(ctx.Runtime().Local(c.cfg.MemberPath), own)
+	ctx.Request(ctx.Runtime().Local(messages.MemberPath), own)
 	for _, p := range c.roster.All() {
 		if p.Node != m.Node {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(p.Node), c.cfg.MemberPath), m)
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(p.Node), messages.MemberPath), m)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (c *Coordinator) onMasterQuery(ctx *runtime.Context, m *messages.MasterRead
 	if from.Address == ctx.Self().Address {
 		limit = math.MaxInt
 	}
-	ctx.Request(actor.NewPID(from.Address, c.cfg.MemberPath), c.announcement(ctx, m.Roster, limit))
+	ctx.Request(actor.NewPID(from.Address, messages.MemberPath), c.announcement(ctx, m.Roster, limit))
 }
 
 // capacity sums up the disks of all workers. The first sum also has the warnings about clocks.

@@ -22,9 +22,9 @@ func coordinated(t *testing.T, workers int) (r *rig, own, other *[]*messages.Mas
 			}
 		}
 	}
-	r.Spawn("m", "member", keep(own))
-	r.Spawn("w-1", "member", keep(other))
-	r.Start("m", "coordinator", func() runtime.Actor { return New(r.cfg) })
+	r.Spawn("m", messages.MemberPath, keep(own))
+	r.Spawn("w-1", messages.MemberPath, keep(other))
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	r.World.Run(r.cfg.MasterInterval / 2) // it has read the catalog
 	return r, own, other
 }
@@ -84,7 +84,7 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 		{Node: "m", DiskType: "hdd", TotalBytes: 10, UsedBytes: 10, Failing: "it hangs"},
 		{Node: "stranger", DiskType: "hdd", TotalBytes: 1000},
 	} {
-		host.System().Root.Send(host.Peer("m", "coordinator"), c)
+		host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), c)
 	}
 	r.World.Run(2 * r.cfg.MasterInterval)
 	m := (*other)[len(*other)-1]
@@ -99,7 +99,7 @@ func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {
 	assert.Equal(t, []string{"m (it hangs)"}, m.Capacity[0].FailingDisks)
 	assert.Empty(t, m.Capacity[1].FailingDisks)
 
-	host.System().Root.Send(host.Peer("m", "coordinator"), &messages.CapacityReport{
+	host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), &messages.CapacityReport{
 		Node: "w-2", DiskType: "ssd", TotalBytes: 50, UsedBytes: 50,
 	})
 	r.World.Run(2 * r.cfg.MasterInterval)
@@ -121,7 +121,7 @@ func TestCoordinator_CapacityCountsADiskOnceAndTheDeadNever(t *testing.T) {
 			if node == "w-1" || node == "w-2" {
 				c.FileSystem, c.DiskType = "shared", node
 			}
-			host.System().Root.Send(host.Peer("m", "coordinator"), c)
+			host.System().Root.Send(host.Peer("m", messages.CoordinatorPath), c)
 		}
 		r.World.Run(2*r.cfg.MasterInterval + r.cfg.ReconcileTick)
 		for _, c := range (*other)[len(*other)-1].Capacity {

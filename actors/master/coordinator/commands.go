@@ -65,13 +65,13 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
 		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
-			ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), out)
+			ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
 			out, bytes = &messages.Propose{Header: &messages.Header{}}, 0
 		}
 		out.Commands = append(out.Commands, own)
 	}
 	if len(out.Commands) > 0 {
-		ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), out)
+		ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
 	}
 }
 
@@ -117,7 +117,7 @@ func (c *Coordinator) Propose(
 	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
 	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
 	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.runningMs(ctx.Now())
-	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.Propose{
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.Propose{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	"tiercel/cluster/quota"
 	"tiercel/cluster/roster"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
@@ -22,15 +23,6 @@ type Config struct {
 	Superseded       []uint64 // Raft ids that take-over left behind
 	Worker           *messages.WorkerRow
 	Election         *messages.Election // by which this node became master
-	// Paths, the same on every node.
-	LogPath        string
-	CatalogPath    string
-	WorkerPath     string
-	MemberPath     string
-	MembershipPath string // gets the lag of copies
-	RepairPath     string // gets the lag of copies, and damaged copies
-	PlacementPath  string // gets the reports of disks, and scores the workers
-	ArchivePath    string // gets the log index that the journal should cover soon
 	// Bootstrap is logged once, by the first master of a cluster.
 	Bootstrap      *messages.Bootstrap
 	VolumesOpen    int           // usable volumes per tier
@@ -92,14 +84,11 @@ func New(cfg Config) *Coordinator {
 	c := &Coordinator{
 		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
 		usable:  make(map[model.Tier][]placement.Open),
-		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant), quotas: newQuotas(),
-		fullSince: make(map[writeClass]time.Time),
+		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
+		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
 	}
-	c.volumes = volumes.New(volumes.Config{
-		Term: cfg.Term, CatalogPath: cfg.CatalogPath, WorkerPath: cfg.WorkerPath, MembershipPath: cfg.MembershipPath,
-		RepairPath: cfg.RepairPath, PlacementPath: cfg.PlacementPath, PerTier: cfg.VolumesOpen,
-		ReconcileTick: cfg.ReconcileTick,
-	}, c.View, c)
+	keeper := volumes.Config{Term: cfg.Term, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick}
+	c.volumes = volumes.New(keeper, c.View, c)
 	return c
 }
 
@@ -125,7 +114,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case *messages.LookupReply:
 		c.onLookup(ctx, m)
 	case *messages.CopyDamaged:
-		ctx.Send(ctx.Runtime().Local(c.cfg.RepairPath), m)
+		ctx.Send(ctx.Runtime().Local(messages.RepairPath), m)
 	case *messages.ExplainPlacement:
 		c.onExplainPlacement(ctx, m)
 	case *messages.JournalCovers:
@@ -157,7 +146,7 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 	c.next = ctx.Rand() >> 16 << 16 // random, so that outcomes from before a restart do not match
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
 	ctx.After(c.cfg.MasterInterval, announceDue{})
-	ctx.Request(ctx.Runtime().Local(c.cfg.LogPath), &messages.StandbyMatch{})
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.StandbyMatch{})
 	c.volumes.Reconcile(ctx)
 }
 
@@ -166,7 +155,7 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
 	old := c.Space[m.Node]
 	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
-	ctx.Send(ctx.Runtime().Local(c.cfg.PlacementPath), m)
+	ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
 	for _, open := range c.usable {
 		for i := range open {
 			if slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {

@@ -15,7 +15,7 @@ import (
 func TestExpiry_LogsTimeOnceAndOnlyWhileTheCatalogWantsIt(t *testing.T) {
 	r := newRig(t, 1)
 	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, 3
-	r.Start("m", "coordinator", func() runtime.Actor { return New(r.cfg) })
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	loggedMs := func(d time.Duration) (sum uint64) {
 		r.Logged = nil
 		r.World.Run(d)
@@ -39,7 +39,7 @@ func TestExpiry_ANewMasterContinuesTheClockAndDoesNotFloodASlowLog(t *testing.T)
 	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, upgrade.Pins
 	r.Status.Expiry, r.Status.ExpireAfterMs = &messages.ExpiryRow{RunningMs: loggedMs}, 2000
 	r.cfg.ReconcileTick = expiryTimeout / 10
-	r.Start("m", "coordinator", func() runtime.Actor { return New(r.cfg) })
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	r.World.Run(5 * time.Second)
 	var times []uint64
 	for _, cmd := range r.Logged {

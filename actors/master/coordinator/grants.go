@@ -72,7 +72,7 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 	if i, ok := placement.Choose(fit, nil); ok {
 		e.Chosen = c.grants[fit[i].Volume].replicas
 	}
-	ctx.Forward(ctx.Runtime().Local(c.cfg.PlacementPath), e)
+	ctx.Forward(ctx.Runtime().Local(messages.PlacementPath), e)
 }
 
 // SetUsable replaces the list of volumes that take writes. It keeps the outstanding bytes of each.
@@ -100,13 +100,7 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 // Withdraw stops granting a volume.
 func (c *Coordinator) Withdraw(volume uint64) {
 	for _, tier := range model.Tiers {
-		kept := c.usable[tier][:0]
-		for _, o := range c.usable[tier] {
-			if o.Volume != volume {
-				kept = append(kept, o)
-			}
-		}
-		c.usable[tier] = kept
+		c.usable[tier] = slices.DeleteFunc(c.usable[tier], func(o placement.Open) bool { return o.Volume == volume })
 	}
 }
 

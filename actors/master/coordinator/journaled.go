@@ -37,7 +37,7 @@ func (c *Coordinator) notJournaled(ctx *runtime.Context, cmd *messages.Command) 
 	}
 	if j.covers < at {
 		// The archive writes the next part of the journal early, so that the space is free soon.
-		ctx.Send(ctx.Runtime().Local(c.cfg.ArchivePath),
+		ctx.Send(ctx.Runtime().Local(messages.ArchivePath),
 			&messages.JournalCovers{Index: at, Generation: c.cfg.Generation})
 		return true
 	}

@@ -54,8 +54,6 @@ const (
 	usageTimeout = 2 * time.Second
 )
 
-func newQuotas() quotas { return quotas{ledger: quota.NewLedger()} }
-
 // effectOf returns what the outcome of a command will change about quotas.
 func effectOf(cmd *messages.Command) effect {
 	e := effect{key: quota.Key{Session: cmd.Session, Write: cmd.Reserved}}
@@ -153,7 +151,7 @@ func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 
 func (c *Coordinator) requestUsage(ctx *runtime.Context, usage *messages.QuotaStand) (number uint64) {
 	c.next++
-	ctx.Request(ctx.Runtime().Local(c.cfg.CatalogPath), &messages.Lookup{
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: c.next},
 		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: usage}}},
 	})

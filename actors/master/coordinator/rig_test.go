@@ -7,6 +7,7 @@ import (
 	"tiercel/actors/master/mastertest"
 	"tiercel/actors/master/placement"
 	"tiercel/actors/runtime"
+	"tiercel/messages"
 )
 
 // rig is a coordinator in a simulated world.
@@ -16,13 +17,17 @@ type rig struct {
 }
 
 func newRig(t *testing.T, workers int) *rig {
+	r := newRigWithoutPlacement(t, workers)
+	r.Start("m", messages.PlacementPath, func() runtime.Actor {
+		return placement.New(placement.Config{CompareEvery: time.Second})
+	})
+	return r
+}
+
+func newRigWithoutPlacement(t *testing.T, workers int) *rig {
 	r := &rig{Rig: mastertest.New(t, workers), cfg: Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, LogPath: "log", CatalogPath: "catalog",
-		WorkerPath: "worker", MemberPath: "member", PlacementPath: "placement",
+		Term: mastertest.Term, Generation: mastertest.Generation,
 		VolumesOpen: 1, HashEvery: 1 << 40, ReconcileTick: time.Second, MasterInterval: 100 * time.Millisecond,
 	}}
-	r.Start("m", "placement", func() runtime.Actor {
-		return placement.New(placement.Config{MembershipPath: "membership", CompareEvery: time.Second})
-	})
 	return r
 }

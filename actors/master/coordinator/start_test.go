@@ -15,12 +15,12 @@ import (
 func TestCoordinator_ChangesFilesOnlyOnceItsStartIsInTheLog(t *testing.T) {
 	r := newRig(t, 1)
 	r.Status.Cluster.Term = 6
-	r.Start("m", "coordinator", func() runtime.Actor { return New(r.cfg) })
+	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	var dropped []bool
-	r.Spawn("m", "gateway", func(ctx *runtime.Context, msg any) {
+	r.Spawn("m", messages.GatewayPath, func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.DeleteFile:
-			ctx.Request(ctx.Runtime().Local("coordinator"), &messages.Commit{Header: &messages.Header{},
+			ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
 				Commands: []*messages.Command{
 					{Proposal: 1, Kind: &messages.Command_DeleteFile{DeleteFile: m}},
 				}})
@@ -30,7 +30,8 @@ func TestCoordinator_ChangesFilesOnlyOnceItsStartIsInTheLog(t *testing.T) {
 	})
 	remove := func() (logged bool) {
 		r.Logged = nil
-		r.World.Node("m").Runtime().(runtime.Host).System().Root.Send(r.World.Node("m").Runtime().Local("gateway"),
+		host := r.World.Node("m").Runtime().(runtime.Host)
+		host.System().Root.Send(host.Local(messages.GatewayPath),
 			&messages.DeleteFile{Path: "/a"})
 		r.World.Run(10 * time.Millisecond)
 		return slices.ContainsFunc(r.Logged, func(c *messages.Command) bool { return c.GetDeleteFile() != nil })

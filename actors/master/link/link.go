@@ -22,14 +22,13 @@ type tick struct{}
 
 // Links is the parent of the links' actors.
 type Links struct {
-	gatewayPath string
-	drive       Driver
-	children    map[string]*actor.PID // by name, until they have terminated
+	drive    Driver
+	children map[string]*actor.PID // by name, until they have terminated
 }
 
 // New makes the actor.
-func New(gatewayPath string, drive Driver) *Links {
-	return &Links{gatewayPath: gatewayPath, drive: drive, children: make(map[string]*actor.PID)}
+func New(drive Driver) *Links {
+	return &Links{drive: drive, children: make(map[string]*actor.PID)}
 }
 
 // Receive handles one message.
@@ -37,7 +36,7 @@ func (l *Links) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started, tick:
 		ctx.After(retryEvery, tick{})
-		ctx.Request(ctx.Runtime().Local(l.gatewayPath), &messages.ReadLink{
+		ctx.Request(ctx.Runtime().Local(messages.GatewayPath), &messages.ReadLink{
 			Header: &messages.Header{CheckedOnly: true, BudgetMs: retryEvery.Milliseconds()},
 			Query:  &messages.LinkQuery{Of: messages.LinkQuery_NAMES}, AsMaster: true,
 		})

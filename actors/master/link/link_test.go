@@ -36,14 +36,14 @@ func TestLinks_SuperviseTheirSessions(t *testing.T) {
 	var tree *runtime.Tree
 	node := world.AddNode("n", vfs.NewMemFS(1), 1, func(rt runtime.Runtime) error {
 		tree = rt.Tree()
-		_, _ = rt.SpawnRoot("gateway", func() runtime.Actor { return g })
-		_, err := rt.SpawnRoot("link", func() runtime.Actor { return New("gateway", drive) })
+		_, _ = rt.SpawnRoot(messages.GatewayPath, func() runtime.Actor { return g })
+		_, err := rt.SpawnRoot("link", func() runtime.Actor { return New(drive) })
 		return err
 	})
 	world.Run(5 * time.Minute)
-	require.Equal(t, []string{"gateway", "link", "link/bad", "link/good"}, node.Actors())
+	require.Equal(t, []string{"link", "link/bad", "link/good", messages.GatewayPath}, node.Actors())
 	assert.Greater(t, started["bad"], 100)
-	assert.Greater(t, tree.Describe()[2].Restarts, uint64(100))
+	assert.Greater(t, tree.Describe()[1].Restarts, uint64(100))
 	assert.Equal(t, 1, started["good"], "another link's panics do not disturb it")
 
 	node.Fail("link/good")
@@ -52,6 +52,6 @@ func TestLinks_SuperviseTheirSessions(t *testing.T) {
 
 	g.names = nil
 	world.Run(3 * time.Second)
-	assert.Equal(t, []string{"gateway", "link"}, node.Actors())
+	assert.Equal(t, []string{"link", messages.GatewayPath}, node.Actors())
 	assert.Zero(t, running)
 }

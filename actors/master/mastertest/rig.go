@@ -28,6 +28,7 @@ type Rig struct {
 	World   *sim.World
 	Status  *messages.ClusterStatusReply // what the catalog answers
 	Conf    *raftpb.ConfState            // what the log answers
+	Lookups Func                         // plays the catalog of "m"; by default Catalog
 	Applied uint64
 	Logged  []*messages.Command          // in order
 	Voters  func(*messages.ChangeVoters) // is called with each change; may be nil
@@ -41,7 +42,7 @@ type Func func(ctx *runtime.Context, msg any)
 func (f Func) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 
 // New creates a master "m" and workers "w-1" to "w-<n>", which are nodes of the world without actors until a test
-// starts some. Fakes named "catalog" and "log" run on "m".
+// starts some. Fakes of the catalog and the log run on "m".
 func New(t *testing.T, workers int) *Rig {
 	r := &Rig{
 		T: t, World: sim.NewWorld(1, sim.Options{}), Conf: &raftpb.ConfState{Voters: []uint64{1}},
@@ -59,8 +60,9 @@ func New(t *testing.T, workers int) *Rig {
 		r.AddRow(fmt.Sprintf("w-%d", i+1), uint64(100+i))
 	}
 	r.World.Client("m")
-	r.Spawn("m", "catalog", r.Catalog)
-	r.Spawn("m", "log", r.Log)
+	r.Lookups = r.Catalog
+	r.Spawn("m", messages.CatalogPath, func(ctx *runtime.Context, msg any) { r.Lookups(ctx, msg) })
+	r.Spawn("m", messages.LogPath, r.Log)
 	return r
 }
 
@@ -91,10 +93,8 @@ func (r *Rig) AddRow(node string, raftID uint64) *messages.WorkerRow {
 
 // Row returns the row of a worker; nil if there is none.
 func (r *Rig) Row(node string) *messages.WorkerRow {
-	for i, n := range r.Status.WorkerNodes {
-		if n == node {
-			return r.Status.Workers[i]
-		}
+	if i := slices.Index(r.Status.WorkerNodes, node); i >= 0 {
+		return r.Status.Workers[i]
 	}
 	return nil
 }
@@ -156,18 +156,16 @@ func (r *Rig) Coordinator(ctx *runtime.Context, msg any) {
 func (r *Rig) register(reg *messages.RegisterWorker) {
 	row := proto.CloneOf(reg.Worker)
 	row.State, row.ChangedAt, row.RegisteredAt = messages.WorkerState_HEALTHY, r.Applied, r.Applied
-	for i, n := range r.Status.WorkerNodes {
-		if n == reg.Node {
-			r.Status.Workers[i] = row
-			return
-		}
-	}
 	r.insert(reg.Node, row)
 }
 
-// insert keeps the order of nodes, as the catalog does.
+// insert adds or replaces a row. It keeps the order of nodes, as the catalog does.
 func (r *Rig) insert(node string, row *messages.WorkerRow) {
-	i, _ := slices.BinarySearch(r.Status.WorkerNodes, node)
+	i, found := slices.BinarySearch(r.Status.WorkerNodes, node)
+	if found {
+		r.Status.Workers[i] = row
+		return
+	}
 	r.Status.WorkerNodes, r.Status.Workers =
 		slices.Insert(r.Status.WorkerNodes, i, node), slices.Insert(r.Status.Workers, i, row)
 }

@@ -52,7 +52,7 @@ func (ms *Membership) probeKnownAddress(ctx *runtime.Context, node, address stri
 	ms.claims[node] = who
 	ctx.Log().Warn("a node id is claimed by another process; probing its known address", "worker", node,
 		"known", address, "claimed", who.claim.Address)
-	ctx.Request(ctx.Runtime().PeerAt(address, ms.cfg.MemberPath),
+	ctx.Request(ctx.Runtime().PeerAt(address, messages.MemberPath),
 		&messages.AreYouThere{Header: &messages.Header{Request: who.number}})
 	ctx.After(min(claimTimeout, 2*ms.cfg.HeartbeatInterval), claimDue{node, who.number})
 }

@@ -51,12 +51,12 @@ func (ms *Membership) acceptHeartbeat(ctx *runtime.Context, to *actor.PID, m *me
 		ms.register(ctx, m.Node, m.Worker)
 	}
 	if micros := median(m.Latency); micros > 0 {
-		ctx.Send(ctx.Runtime().Local(ms.cfg.PlacementPath),
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
 			&messages.WorkerLatency{Node: m.Node, Micros: micros, Ways: m.Latency})
 	}
 	if m.Capacity.GetFailing() != "" {
 		// The worker may be unable to send its report itself, because it cannot make this master's epoch durable.
-		ctx.Send(ctx.Runtime().Local(ms.cfg.CoordinatorPath), m.Capacity)
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), m.Capacity)
 	}
 	ack := ms.ack(ctx, m)
 	if ms.holdsLog(row) {

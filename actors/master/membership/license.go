@@ -30,7 +30,7 @@ func (ms *Membership) denyPromotion(row *messages.WorkerRow) error {
 func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 	const key = "license"
 	row := ms.cluster.GetLicense()
-	clock, agreed := ms.commonTime(ctx, now)
+	clock, agreed := license.AgreedTime(ms.clocks(ctx, now))
 	clock = license.TimeToNote(row, clock)
 	if !agreed || !license.NoteDue(row, clock) || ms.underDecision(key, now) {
 		return
@@ -55,14 +55,7 @@ func (ms *Membership) noteLicenseTime(ctx *runtime.Context, now time.Time) {
 		})
 }
 
-// commonTime returns the time on which most clocks of the healthy workers agree; false if too few have reported theirs.
-// This node's clock counts as one of them.
-func (ms *Membership) commonTime(ctx *runtime.Context, now time.Time) (common time.Time, agreed bool) {
-	clocks, healthy := ms.clocks(ctx, now)
-	return license.AgreedTime(clocks, healthy)
-}
-
-// clocks returns the clocks that healthy workers have reported, and the number of healthy workers.
+// clocks returns the clocks that healthy workers have reported, this node's included, and the number of those workers.
 func (ms *Membership) clocks(ctx *runtime.Context, now time.Time) (clocks []license.Clock, healthy int) {
 	own := string(ctx.Runtime().Node())
 	clocks, healthy = []license.Clock{{Node: own, Time: ctx.WallClock()}}, 1
@@ -83,7 +76,7 @@ func (ms *Membership) reportWrongClocks(ctx *runtime.Context, now time.Time) {
 	clocks, _ := ms.clocks(ctx, now)
 	warnings := license.WrongClocks(clocks)
 	if len(warnings) > 0 || ms.clocksWrong {
-		ctx.Send(ctx.Runtime().Local(ms.cfg.CoordinatorPath), &messages.WrongClocks{Warnings: warnings})
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), &messages.WrongClocks{Warnings: warnings})
 	}
 	ms.clocksWrong = len(warnings) > 0
 }
@@ -110,7 +103,7 @@ func (ms *Membership) install(ctx *runtime.Context) {
 	waiting := ms.installs
 	ms.installs = nil
 	for _, w := range waiting {
-		clock, _ := ms.commonTime(ctx, ctx.Now())
+		clock, _ := license.AgreedTime(ms.clocks(ctx, ctx.Now()))
 		set, err := ms.cfg.LicenseKeys.Set(w.m.Text, clock, ms.cluster.GetClusterId(), ms.cluster.GetLicense())
 		if err != nil {
 			w.answer(ctx, false, err)

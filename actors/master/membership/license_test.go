@@ -35,7 +35,7 @@ func asks[R proto.Message](r *rig, msg proto.Message) R {
 		}
 	})
 	host := r.World.Node("asker").Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", "membership"), msg, host.Local("asker"))
+	host.System().Root.RequestWithCustomSender(host.Peer("m", messages.MembershipPath), msg, host.Local("asker"))
 	require.True(r.T, r.World.RunUntil(func() bool { return found }, 10*time.Second))
 	return got
 }

@@ -20,14 +20,8 @@ import (
 
 // Config is set by the node.
 type Config struct {
-	Generation, Term uint64 // epoch of this master
-	RaftID           uint64 // of this node
-	// Paths, the same on every node.
-	LogPath           string
-	CatalogPath       string
-	MemberPath        string
-	CoordinatorPath   string
-	PlacementPath     string
+	Generation, Term  uint64        // epoch of this master
+	RaftID            uint64        // of this node
 	HeartbeatInterval time.Duration // of workers
 	BrakeShare        float64       // the storm brake engages if this share of the workers is missing together
 	LicenseKeys       signed.Keys   // public keys that verify licences
@@ -103,7 +97,7 @@ const (
 func New(cfg Config) *Membership {
 	return &Membership{
 		cfg: cfg, beats: make(map[string]*messages.Heartbeat), lastSeen: make(map[string]time.Time),
-		conf: &raftpb.ConfState{}, Proposer: propose.New(cfg.CoordinatorPath), deciding: make(map[string]time.Time),
+		conf: &raftpb.ConfState{}, Proposer: propose.New(), deciding: make(map[string]time.Time),
 		greets: make(map[string]*request[*messages.Greet]), claims: make(map[string]*claimant),
 		brake: health.Brake{Share: cfg.BrakeShare, Window: health.DecommissionedAt * cfg.HeartbeatInterval},
 	}
@@ -169,12 +163,12 @@ func (ms *Membership) checkInterval() time.Duration {
 func (ms *Membership) onCheckDue(ctx *runtime.Context) {
 	ctx.After(ms.checkInterval(), checkDue{})
 	ms.readCatalog(ctx, len(ms.lists) > 0)
-	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.DescribeLog{Header: &messages.Header{}})
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.DescribeLog{Header: &messages.Header{}})
 }
 
 func (ms *Membership) readCatalog(ctx *runtime.Context, full bool) {
 	ms.lookup++
-	ctx.Request(ctx.Runtime().Local(ms.cfg.CatalogPath),
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
 		messages.StatusLookup(ms.lookup, &messages.ClusterStatus{OpenVolumesOnly: !full}))
 }
 
@@ -348,7 +342,7 @@ func (ms *Membership) adjustVoters(ctx *runtime.Context) {
 		return
 	}
 	ms.changing = ctx.Now()
-	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.ChangeVoters{
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.ChangeVoters{
 		Header: &messages.Header{}, Voters: change.Voters, Learners: change.Learners, AllowFewer: change.AllowFewer,
 		Cause: change.Cause,
 	})

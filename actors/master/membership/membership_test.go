@@ -62,7 +62,7 @@ func TestMembership_ALaterStartMayComeWithAnotherRaftID(t *testing.T) {
 	r.begin()
 	row := p.row()
 	row.RaftId++
-	p.send("membership", &messages.Heartbeat{
+	p.send(messages.MembershipPath, &messages.Heartbeat{
 		Header: &messages.Header{}, Node: "w-1", Incarnation: 6, Boot: 9, Address: "w-1", Worker: row, ClusterId: "c",
 	})
 	r.World.Run(rigInterval / 3)
@@ -76,7 +76,7 @@ func TestMembership_RefusesAHeartbeatOfAnotherCluster(t *testing.T) {
 	r := newRig(t, 1)
 	p := r.process("stranger", "n-9", 1, 9)
 	r.begin()
-	p.send("membership", &messages.Heartbeat{
+	p.send(messages.MembershipPath, &messages.Heartbeat{
 		Header: &messages.Header{}, Node: "n-9", Incarnation: 1, Boot: 9, Address: "stranger", ClusterId: "other",
 		Worker: &messages.WorkerRow{Address: "stranger", RaftId: 5, Incarnation: 1},
 	})
@@ -150,7 +150,7 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 			original.beat()
 			r.World.Run(rigInterval / 2)
 		}
-		copied.send("membership", &messages.Greet{
+		copied.send(messages.MembershipPath, &messages.Greet{
 			Header: &messages.Header{}, ClusterId: "c", Node: "w-1", Incarnation: 4, Boot: 12, Address: "w-1",
 			Worker: copied.row(),
 		})
@@ -163,7 +163,7 @@ func TestMembership_AnOlderStartInTheSamePlaceIsRestoredOnlyIfNobodyElseAnswersT
 		r = newRig(t, 1)
 		r.begin()
 		if seen {
-			r.process("w-1-before", "w-1", 5, 11).send("membership", &messages.Heartbeat{
+			r.process("w-1-before", "w-1", 5, 11).send(messages.MembershipPath, &messages.Heartbeat{
 				Header: &messages.Header{}, Node: "w-1", Incarnation: 5, Boot: 11, Address: "w-1",
 				Worker: original.row(), ClusterId: "c",
 			})
@@ -268,7 +268,7 @@ func TestMembership_ListsWorkersWithTheRanksOfThoseThatCanLead(t *testing.T) {
 		}
 	})
 	host := r.World.Node("asker").Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", "membership"),
+	host.System().Root.RequestWithCustomSender(host.Peer("m", messages.MembershipPath),
 		&messages.ListWorkers{Header: &messages.Header{}}, host.Local("asker"))
 	require.True(t, r.World.RunUntil(func() bool { return list != nil }, 10*time.Second))
 	ranks := make(map[string]int32)

@@ -117,7 +117,7 @@ func (h *handOver) underWay(now time.Time) bool {
 }
 
 func (ms *Membership) transfer(ctx *runtime.Context, node string) {
-	ctx.Request(ctx.Runtime().Local(ms.cfg.LogPath), &messages.TransferLeadership{
+	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.TransferLeadership{
 		Header: &messages.Header{}, RaftId: ms.row(node).GetRaftId(),
 	})
 }

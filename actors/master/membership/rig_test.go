@@ -23,16 +23,15 @@ type rig struct {
 
 func newRig(t *testing.T, workers int) *rig {
 	return &rig{Rig: mastertest.New(t, workers), cfg: Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, RaftID: 1, LogPath: "log", CatalogPath: "catalog",
-		MemberPath: "member", CoordinatorPath: "coordinator",
+		Term: mastertest.Term, Generation: mastertest.Generation, RaftID: 1,
 		HeartbeatInterval: rigInterval, BrakeShare: 0.3,
 	}}
 }
 
 // begin spawns the actor that is tested; the coordinator is played.
 func (r *rig) begin() {
-	r.Spawn("m", "coordinator", r.Coordinator)
-	r.Start("m", "membership", func() runtime.Actor { return New(r.cfg) })
+	r.Spawn("m", messages.CoordinatorPath, r.Coordinator)
+	r.Start("m", messages.MembershipPath, func() runtime.Actor { return New(r.cfg) })
 	r.World.Run(rigInterval) // it has looked at the catalog and at the log
 	require.Empty(r.T, r.Logged)
 }
@@ -61,7 +60,7 @@ type process struct {
 // process boots one at an address.
 func (r *rig) process(address, node string, incarnation, boot uint64) *process {
 	p := &process{rig: r, node: node, address: address, number: incarnation, boot: boot}
-	r.Spawn(address, "member", func(ctx *runtime.Context, msg any) {
+	r.Spawn(address, messages.MemberPath, func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
 		case *messages.AreYouThere:
 			p.received = append(p.received, m)
@@ -85,12 +84,12 @@ func (p *process) row() *messages.WorkerRow {
 
 func (p *process) send(path string, msg proto.Message) {
 	host := p.rig.World.Node(model.NodeID(p.address)).Runtime().(runtime.Host)
-	host.System().Root.RequestWithCustomSender(host.Peer("m", path), msg, host.Local("member"))
+	host.System().Root.RequestWithCustomSender(host.Peer("m", path), msg, host.Local(messages.MemberPath))
 }
 
 // beat sends a heartbeat.
 func (p *process) beat() {
-	p.send("membership", &messages.Heartbeat{
+	p.send(messages.MembershipPath, &messages.Heartbeat{
 		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address,
 		Worker:   p.row(),
 		Capacity: &messages.CapacityReport{Node: p.node, TotalBytes: 100, FreeBytes: 50}, ClusterId: "c",
@@ -103,7 +102,7 @@ func (p *process) greet() {
 	if row.RaftId == 0 {
 		row.RaftId = p.boot
 	}
-	p.send("membership", &messages.Greet{
+	p.send(messages.MembershipPath, &messages.Greet{
 		Header: &messages.Header{}, Node: p.node, Incarnation: p.number, Boot: p.boot, Address: p.address,
 		RaftId: row.RaftId, Worker: row,
 	})

@@ -16,8 +16,7 @@ import (
 
 // Config is set by the node.
 type Config struct {
-	MembershipPath string        // gets slow disks
-	CompareEvery   time.Duration // between two comparisons of the disks' speeds
+	CompareEvery time.Duration // between two comparisons of the disks' speeds
 }
 
 // Scorer is the actor.

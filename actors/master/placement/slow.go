@@ -40,5 +40,5 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 		}
 	}
 	p.slowNodes = slow
-	ctx.Send(ctx.Runtime().Local(p.cfg.MembershipPath), &messages.SlowDisks{Nodes: slow})
+	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), &messages.SlowDisks{Nodes: slow})
 }

@@ -14,9 +14,8 @@ const Timeout = 2 * time.Minute
 
 // Proposer sends commands and remembers what to call with their outcomes.
 type Proposer struct {
-	coordinator string // path
-	newest      uint64 // number of the newest command
-	waiting     Callbacks[*messages.CommitOutcome]
+	newest  uint64 // number of the newest command
+	waiting Callbacks[*messages.CommitOutcome]
 }
 
 // Callbacks has the functions that wait for replies of type R, by the number of their request.
@@ -45,10 +44,8 @@ func (c Callbacks[R]) Expire(now time.Time) {
 	maps.DeleteFunc(c, func(_ uint64, w callback[R]) bool { return now.Sub(w.since) > Timeout })
 }
 
-// New makes the proposer of one actor; coordinator is the path of the coordinator on this node.
-func New(coordinator string) Proposer {
-	return Proposer{coordinator: coordinator, waiting: Callbacks[*messages.CommitOutcome]{}}
-}
+// New makes the proposer of one actor.
+func New() Proposer { return Proposer{waiting: Callbacks[*messages.CommitOutcome]{}} }
 
 // Start chooses the first number at random, so that a restarted actor does not take an outcome of its
 // predecessor for its own. It returns that number, from which the actor may count its other requests.
@@ -64,7 +61,7 @@ func (p *Proposer) Propose(
 	p.newest++
 	p.waiting.Add(ctx, p.newest, then)
 	cmd.Proposal, cmd.ProposedUnixMs = p.newest, ctx.WallClock().UnixMilli()
-	ctx.Request(ctx.Runtime().Local(p.coordinator), &messages.Commit{
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Commit{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})
 	return p.newest

@@ -14,16 +14,9 @@ import (
 	"tiercel/messages"
 )
 
-// Config has the paths of other actors, the same on every node.
-type Config struct {
-	CatalogPath     string
-	CoordinatorPath string
-}
-
 // Quotas is the actor.
 type Quotas struct {
 	propose.Proposer
-	cfg       Config
 	next      uint64 // number of the newest request
 	lookups   propose.Callbacks[*messages.LookupAnswer]
 	described propose.Callbacks[[]int64]
@@ -46,9 +39,9 @@ const (
 )
 
 // New makes the actor.
-func New(cfg Config) *Quotas {
+func New() *Quotas {
 	return &Quotas{
-		Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, lookups: make(propose.Callbacks[*messages.LookupAnswer]),
+		Proposer: propose.New(), lookups: make(propose.Callbacks[*messages.LookupAnswer]),
 		described: make(propose.Callbacks[[]int64]), histories: make(map[string]*quota.History),
 	}
 }
@@ -121,7 +114,7 @@ func (q *Quotas) sendLookup(
 ) {
 	q.next++
 	q.lookups.Add(ctx, q.next, then)
-	ctx.Request(ctx.Runtime().Local(q.cfg.CatalogPath), &messages.Lookup{
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: &messages.Header{Request: q.next}, Items: []*messages.LookupItem{item},
 	})
 }
@@ -180,7 +173,7 @@ func (q *Quotas) list(
 func (q *Quotas) requestReserved(ctx *runtime.Context, tenants []string, then func(*runtime.Context, []int64)) {
 	q.next++
 	q.described.Add(ctx, q.next, then)
-	ctx.Request(ctx.Runtime().Local(q.cfg.CoordinatorPath), &messages.DescribeReserved{
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.DescribeReserved{
 		Header: &messages.Header{Request: q.next}, Tenants: tenants,
 	})
 }

@@ -22,7 +22,7 @@ type editor struct {
 }
 
 func newEditor(cfg Config) editor {
-	return editor{Proposer: propose.New(cfg.CoordinatorPath), cfg: cfg, changing: make(map[uint64]time.Time)}
+	return editor{Proposer: propose.New(), cfg: cfg, changing: make(map[uint64]time.Time)}
 }
 
 // expire forgets the proposals whose outcome was lost.
@@ -88,14 +88,14 @@ func (e *editor) onDropped(ctx *runtime.Context, m *messages.DropCopyReply) {
 }
 
 func (e *editor) report(ctx *runtime.Context, m *messages.StepReport) {
-	ctx.Request(ctx.Runtime().Local(e.cfg.Path), m)
+	ctx.Request(ctx.Runtime().Local(messages.RepairPath), m)
 }
 
 // remote reports whether a message lacks a sender on this node. The messages of jobs.proto are ignored then.
 func remote(ctx *runtime.Context) bool { return ctx.Sender().GetAddress() != ctx.Self().Address }
 
 func (e *editor) worker(ctx *runtime.Context, node string) *actor.PID {
-	return ctx.Runtime().Peer(model.NodeID(node), e.cfg.WorkerPath)
+	return ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath)
 }
 
 // header carries the epoch with every order to a worker.

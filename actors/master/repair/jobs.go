@@ -50,7 +50,7 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 		}
 		w := &messages.JobWork{Job: j, Done: slices.Contains(r.output.Done, j.Id), AdoptBelow: r.cluster().AdoptBelow}
 		if j.Kind == messages.JobKind_SCRUB {
-			w.Targets = r.scrubTargets(ctx.Now())
+			w.Targets = r.scrubTargets()
 		}
 		run.Jobs, work[j.Id] = append(run.Jobs, w), w
 	}
@@ -64,10 +64,10 @@ func (r *Repair) driveJobs(ctx *runtime.Context) {
 	}
 	r.startRebalance(ctx)
 	r.assignSteps(ctx.Now(), work)
-	ctx.Request(ctx.Runtime().Local(r.cfg.MasterPath), run)
+	ctx.Request(ctx.Runtime().Local(messages.MasterPath), run)
 }
 
-func (r *Repair) scrubTargets(now time.Time) (out []*messages.ScrubTarget) {
+func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 	for i, node := range r.status.WorkerNodes {
 		if state := r.status.Workers[i].State; state != messages.WorkerState_LEFT {
 			out = append(out, &messages.ScrubTarget{Node: node, State: state, Reporting: r.reached(node)})

@@ -18,15 +18,8 @@ import (
 
 // Config is set by the node.
 type Config struct {
-	Generation, Term uint64 // epoch of this master
-	// Paths, the same on every node.
-	Path            string // of the planner
-	MasterPath      string
-	CatalogPath     string
-	CoordinatorPath string
-	PlacementPath   string
-	WorkerPath      string
-	ReconcileTick   time.Duration // between two reads of the catalog
+	Generation, Term uint64        // epoch of this master
+	ReconcileTick    time.Duration // between two reads of the catalog
 }
 
 // Repair is the planner: the actor that decides which jobs exist and which steps they take.
@@ -135,8 +128,6 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 		r.lags = m
 	case *messages.FileUnread:
 		r.onFileUnread(ctx, m)
-	case *messages.StartScrub:
-		r.startJob(ctx, m.Header, messages.JobKind_SCRUB, m.BytesPerSecond)
 	default:
 		r.receiveRequest(ctx, msg)
 	}
@@ -158,7 +149,7 @@ func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreWorkersReply) {
 		age := time.Duration(m.Workers[node].GetReportAgeMicros()) * time.Microsecond
 		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
 	})
-	ctx.Request(ctx.Runtime().Local(r.cfg.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
 }
 
 // reached reports whether a worker has reported its disk recently.
@@ -167,7 +158,7 @@ func (r *Repair) reached(node string) bool { return r.scores.GetWorkers()[node].
 // readCatalog starts a plan. It requests the scores first, so that the rows are current when the plan is made.
 func (r *Repair) readCatalog(ctx *runtime.Context) {
 	r.lookup++
-	ctx.Request(ctx.Runtime().Local(r.cfg.PlacementPath), &messages.ScoreWorkers{Request: r.lookup})
+	ctx.Request(ctx.Runtime().Local(messages.PlacementPath), &messages.ScoreWorkers{Request: r.lookup})
 }
 
 // onLookup makes a new plan. It waits until this master's start is in the log: before that the catalog may lack entries

@@ -40,26 +40,25 @@ func newRepairRig(t *testing.T, workers int) *repairRig {
 		copies: make(map[string][]*messages.VolumeReport), ordered: make(map[string]string),
 	}
 	y.cfg = Config{
-		Term: mastertest.Term, Generation: mastertest.Generation, CatalogPath: "catalog",
-		CoordinatorPath: "coordinator", PlacementPath: "placement", WorkerPath: "worker", ReconcileTick: time.Second,
-		Path: "repair", MasterPath: "master",
+		Term: mastertest.Term, Generation: mastertest.Generation,
+		ReconcileTick: time.Second,
 	}
 	y.Status.Cluster.Settings = &messages.Settings{}
 	y.Status.Cluster.NextVolume, y.Status.Cluster.NextReplicaGen = 100, 1000
 	for _, node := range y.Status.WorkerNodes {
 		if node != "m" {
-			y.Spawn(node, "worker", func(ctx *runtime.Context, msg any) { y.worker(ctx, node, msg) })
+			y.Spawn(node, messages.WorkerPath, func(ctx *runtime.Context, msg any) { y.worker(ctx, node, msg) })
 		}
 	}
-	y.Spawn("m", "coordinator", y.commits)
-	y.Start("m", "placement", func() runtime.Actor {
-		return placement.New(placement.Config{MembershipPath: "membership", CompareEvery: time.Second})
+	y.Spawn("m", messages.CoordinatorPath, y.commits)
+	y.Start("m", messages.PlacementPath, func() runtime.Actor {
+		return placement.New(placement.Config{CompareEvery: time.Second})
 	})
 	master := y.World.Node("m").Runtime().(runtime.Host)
-	master.System().Root.Send(master.Local("placement"),
+	master.System().Root.Send(master.Local(messages.PlacementPath),
 		&messages.ScoreWorkers{Round: &messages.VolumeRound{Status: y.Status}})
-	y.Start("m", "master", func() runtime.Actor { return NewSupervisor(y.cfg) })
-	y.Start("m", "repair", func() runtime.Actor { return New(y.cfg) })
+	y.Start("m", messages.MasterPath, func() runtime.Actor { return NewSupervisor(y.cfg) })
+	y.Start("m", messages.RepairPath, func() runtime.Actor { return New(y.cfg) })
 	for _, node := range y.Status.WorkerNodes {
 		y.send(node, &messages.CapacityReport{
 			Node: node, TotalBytes: 1 << 40, FreeBytes: 1 << 39, AcceptsWrites: true, WritableBytes: 1 << 39,
@@ -107,14 +106,14 @@ func (y *repairRig) send(node string, msg proto.Message) {
 		return
 	}
 	host := y.World.Node(model.NodeID(node)).Runtime().(runtime.Host)
-	to := "repair"
+	to := messages.RepairPath
 	switch msg.(type) {
 	case *messages.CapacityReport:
-		to = "placement"
+		to = messages.PlacementPath
 	case *messages.SettleVolumeReply, *messages.VerifyCopyReply:
 		to = cmp.Or(y.ordered[node], to)
 	}
-	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local("worker"))
+	host.System().Root.RequestWithCustomSender(host.Peer("m", to), msg, host.Local(messages.WorkerPath))
 }
 
 // sealed adds a sealed volume of tier 1 with whole copies on nodes.

@@ -33,6 +33,8 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *messages.StartRebalance:
 		later(r, ctx, m, r.onStartRebalance)
+	case *messages.StartScrub:
+		later(r, ctx, m, r.onStartScrub)
 	case *messages.DrainWorker:
 		later(r, ctx, m, r.onDrain)
 	case *messages.ListJobs:
@@ -59,6 +61,21 @@ func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Con
 	if len(r.operatorRequests) == 1 {
 		r.readCatalog(ctx)
 	}
+}
+
+// change logs the command of an operator. If it takes effect, change calls then after the next read of the catalog.
+// Otherwise it calls then at once, with the error.
+func (r *Repair) change(
+	ctx *runtime.Context, op string, cmd *messages.Command, then func(ctx *runtime.Context, id uint64, err error),
+) {
+	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+		if err := propose.Failure(op, o); err != nil {
+			then(ctx, 0, err)
+			return
+		}
+		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) { then(ctx, o.Result.GetId(), nil) })
+		r.readCatalog(ctx)
+	})
 }
 
 func (r *Repair) answerRequests(ctx *runtime.Context) {
@@ -123,13 +140,10 @@ func (r *Repair) lacks() []string {
 }
 
 func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainWorker) {
-	i := slices.Index(r.status.WorkerNodes, m.Node)
-	if i < 0 {
-		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
-			model.Errorf(model.CodeNotFound, "drain", "there is no worker %s", m.Node))})
-		return
-	}
-	switch {
+	switch i := slices.Index(r.status.WorkerNodes, m.Node); {
+	case i < 0:
+		r.replyJob(ctx, to, m.Header, 0, nil,
+			model.Errorf(model.CodeNotFound, "drain", "there is no worker %s", m.Node))
 	case m.DryRun:
 		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, m.Node, 0)
 	case m.Cancel && !r.status.Workers[i].Draining:
@@ -137,48 +151,41 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 			model.Errorf(model.CodeConflict, "drain", "%s is not being drained", m.Node))})
 	case m.Cancel:
 		id := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: m.Node})
-		r.Propose(ctx, &messages.Command{Kind: &messages.Command_SetDraining{
+		r.change(ctx, "start a job", &messages.Command{Kind: &messages.Command_SetDraining{
 			SetDraining: &messages.SetDraining{Node: m.Node, Cause: "cancelled by an operator"},
-		}},
-			func(ctx *runtime.Context, o *messages.CommitOutcome) { r.replyJob(ctx, to, m.Header, o, id, nil) })
+		}}, func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })
 	default:
 		job := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node}
 		r.logJob(ctx, to, m.Header, job, r.lacksWithout(m.Node))
 	}
 }
 
-// startJob starts a job that an operator has asked for, and answers with it.
-func (r *Repair) startJob(ctx *runtime.Context, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64) {
-	later(r, ctx, &messages.CreateJob{Kind: kind, BytesPerSecond: bytesPerSecond},
-		func(ctx *runtime.Context, to *actor.PID, job *messages.CreateJob) { r.logJob(ctx, to, h, job, nil) })
+func (r *Repair) onStartScrub(ctx *runtime.Context, to *actor.PID, m *messages.StartScrub) {
+	job := &messages.CreateJob{Kind: messages.JobKind_SCRUB, BytesPerSecond: m.BytesPerSecond}
+	r.logJob(ctx, to, m.Header, job, nil)
 }
 
 func (r *Repair) logJob(
 	ctx *runtime.Context, to *actor.PID, h *messages.Header, job *messages.CreateJob, warnings []string,
 ) {
 	job.Cause = "asked for by an operator"
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}},
-		func(ctx *runtime.Context, o *messages.CommitOutcome) {
-			r.replyJob(ctx, to, h, o, o.Result.GetId(), warnings)
-		})
+	r.change(ctx, "start a job", &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}},
+		func(ctx *runtime.Context, id uint64, err error) { r.replyJob(ctx, to, h, id, warnings, err) })
 }
 
-// replyJob answers with a job as it is after the next read of the catalog.
+// replyJob answers with a job, or with err if that is not nil.
 func (r *Repair) replyJob(
-	ctx *runtime.Context, to *actor.PID, h *messages.Header, o *messages.CommitOutcome, id uint64, warnings []string,
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, id uint64, warnings []string, err error,
 ) {
-	if err := propose.Failure("start a job", o); err != nil {
+	if err != nil {
 		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)})
 		return
 	}
-	r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
-		reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
-		if j := r.job(id); j != nil {
-			reply.Job = r.info(ctx.Now(), j)
-		}
-		ctx.SendBulk(to, reply)
-	})
-	r.readCatalog(ctx)
+	reply := &messages.StartJobReply{Header: messages.ReplyHeader(h), Warnings: warnings}
+	if j := r.job(id); j != nil {
+		reply.Job = r.info(ctx.Now(), j)
+	}
+	ctx.SendBulk(to, reply)
 }
 
 func (r *Repair) onListJobs(ctx *runtime.Context, to *actor.PID, m *messages.ListJobs) {
@@ -196,19 +203,14 @@ func (r *Repair) onListJobs(ctx *runtime.Context, to *actor.PID, m *messages.Lis
 }
 
 func (r *Repair) onChangeJob(ctx *runtime.Context, to *actor.PID, m *messages.ChangeJob) {
-	r.Propose(ctx, &messages.Command{Kind: &messages.Command_ChangeJobState{ChangeJobState: &messages.ChangeJobState{
-		Id: m.Id, To: m.To, Cause: "asked for by an operator",
-	}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if err := propose.Failure("change a job", o); err != nil {
-			ctx.Send(to, &messages.ListJobsReply{
-				Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err),
-			})
+	r.change(ctx, "change a job", &messages.Command{Kind: &messages.Command_ChangeJobState{
+		ChangeJobState: &messages.ChangeJobState{Id: m.Id, To: m.To, Cause: "asked for by an operator"},
+	}}, func(ctx *runtime.Context, _ uint64, err error) {
+		if h := messages.ReplyHeader(m.Header); err != nil {
+			ctx.Send(to, &messages.ListJobsReply{Header: h, Error: messages.FromError(err)})
 			return
 		}
-		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
-			r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
-		})
-		r.readCatalog(ctx)
+		r.onListJobs(ctx, to, &messages.ListJobs{Header: m.Header, Id: m.Id})
 	})
 }
 

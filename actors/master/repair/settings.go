@@ -6,7 +6,6 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/replication"
 	"tiercel/cluster/shortage"
@@ -19,18 +18,14 @@ func (r *Repair) changeCluster(
 	then func(*runtime.Context, *messages.ChangeClusterReply),
 ) {
 	before := r.lacks()
-	r.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		reply := &messages.ChangeClusterReply{Header: messages.ReplyHeader(h)}
-		if err := propose.Failure("change the cluster", o); err != nil {
-			reply.Error = messages.FromError(err)
+	r.change(ctx, "change the cluster", cmd, func(ctx *runtime.Context, _ uint64, err error) {
+		reply := &messages.ChangeClusterReply{Header: messages.ReplyHeader(h), Error: messages.FromError(err)}
+		if err != nil {
 			ctx.Send(to, reply)
 			return
 		}
-		r.operatorRequests = append(r.operatorRequests, func(ctx *runtime.Context) {
-			reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
-			then(ctx, reply)
-		})
-		r.readCatalog(ctx)
+		reply.Cluster, reply.Warnings = r.cluster(), shortage.New(before, r.lacks())
+		then(ctx, reply)
 	})
 }
 

@@ -23,7 +23,7 @@ func repairing(t *testing.T, clusterVersion uint32) *repairRig {
 	}
 	y.keepReporting()
 	y.World.Run(3 * time.Second)
-	assert.Equal(t, "master/repair/5", y.ordered["w-1"])
+	assert.Equal(t, "node/master/repair/5", y.ordered["w-1"])
 	return y
 }
 
@@ -31,7 +31,7 @@ func repairing(t *testing.T, clusterVersion uint32) *repairRig {
 func (y *repairRig) crash(times int, within time.Duration) int {
 	y.orders["w-1"] = nil
 	for range times {
-		y.World.Node("m").Fail("master/repair/5")
+		y.World.Node("m").Fail("node/master/repair/5")
 	}
 	y.World.Run(within)
 	return len(y.orders["w-1"])

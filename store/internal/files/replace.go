@@ -64,3 +64,8 @@ func ListIfExists(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := fsys.List(dir)
 	return names, IgnoreMissing(err)
 }
+
+// SyncDir makes the entries of a directory durable, and returns a coded error if it cannot.
+func SyncDir(fsys vfs.FS, op, dir string) error {
+	return Unavailable(fsys.SyncDir(dir), op, "%s/ cannot be synced", dir)
+}

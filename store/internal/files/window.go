@@ -1,6 +1,8 @@
 package files
 
 import (
+	"bytes"
+	"encoding/binary"
 	"io"
 
 	"tiercel/store/vfs"
@@ -48,4 +50,16 @@ func (w *Window) Need(off int64, n int) ([]byte, error) {
 		return nil, err
 	}
 	return w.buf[:n], nil
+}
+
+// Find returns the offset of the first little-endian magic number at or after off, or Size if there is none.
+func (w *Window) Find(off int64, magic uint32) (int64, error) {
+	for off < w.Size {
+		p, err := w.Need(off, WindowBytes/2)
+		if i := bytes.Index(p, binary.LittleEndian.AppendUint32(nil, magic)); i >= 0 || err != nil {
+			return off + int64(i), err
+		}
+		off += int64(max(len(p)-3, 1)) // the last three bytes may begin it
+	}
+	return w.Size, nil
 }

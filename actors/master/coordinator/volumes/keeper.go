@@ -12,15 +12,9 @@ import (
 
 // Config is set by the node.
 type Config struct {
-	Term uint64 // of this master
-	// Paths, the same on every node.
-	CatalogPath    string
-	WorkerPath     string
-	MembershipPath string // gets the lag of copies, like RepairPath
-	RepairPath     string
-	PlacementPath  string
-	PerTier        int           // number of usable volumes
-	ReconcileTick  time.Duration // between two reports of a worker's disk
+	Term          uint64        // of this master
+	PerTier       int           // number of usable volumes
+	ReconcileTick time.Duration // between two reports of a worker's disk
 }
 
 // Host is the actor that the keeper is a part of.

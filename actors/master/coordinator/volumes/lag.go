@@ -15,8 +15,8 @@ func (k *Keeper) reportLag(ctx *runtime.Context, r *round) {
 	for _, t := range model.Tiers {
 		m.Tiers = append(m.Tiers, &messages.TierReplication{Tier: uint32(t), Followers: lagOf(r, uint32(t))})
 	}
-	ctx.Send(ctx.Runtime().Local(k.cfg.RepairPath), m)
-	ctx.Send(ctx.Runtime().Local(k.cfg.MembershipPath), m)
+	ctx.Send(ctx.Runtime().Local(messages.RepairPath), m)
+	ctx.Send(ctx.Runtime().Local(messages.MembershipPath), m)
 }
 
 // lagOf sums up the lag of each follower, as reported by the primaries of a tier.

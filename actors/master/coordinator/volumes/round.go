@@ -52,7 +52,7 @@ type roundDue struct{ number uint64 }
 // suspect reports a failed worker to the placement actor. by is the worker that complained; empty: this master.
 func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 	if i, found := slices.BinarySearch(k.Nodes, node); found && k.Rows[i].State != messages.WorkerState_LEFT {
-		ctx.Send(ctx.Runtime().Local(k.cfg.PlacementPath),
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
 			&messages.SuspectWorker{Node: node, Address: k.Rows[i].Address, By: by, Reason: reason})
 	}
 }
@@ -66,7 +66,7 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 	k.number++
 	clear(k.finished)
 	k.round = &round{number: k.number, since: ctx.Now()}
-	ctx.Request(ctx.Runtime().Local(k.cfg.CatalogPath),
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
 		messages.StatusLookup(k.number, &messages.ClusterStatus{OpenVolumesOnly: true}))
 }
 
@@ -103,7 +103,7 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			k.round.expected[node] = true
 		}
 		asked++
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), req)
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), req)
 	}
 	if asked == 0 {
 		k.requestScores(ctx)
@@ -167,7 +167,8 @@ func (k *Keeper) requestScores(ctx *runtime.Context) {
 			r.collected.Reached[node] = &messages.WorkerView{Report: s.Report, GrantedBytes: s.Granted}
 		}
 	}
-	ctx.Request(ctx.Runtime().Local(k.cfg.PlacementPath), &messages.ScoreWorkers{Request: r.number, Round: r.collected})
+	ctx.Request(ctx.Runtime().Local(messages.PlacementPath),
+		&messages.ScoreWorkers{Request: r.number, Round: r.collected})
 	ctx.After(reportTimeout, roundDue{r.number})
 }
 

@@ -106,7 +106,7 @@ func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 		Members: a.Replicas,
 	}
 	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, node}]
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), m)
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), m)
 }
 
 func (k *Keeper) reopen(ctx *runtime.Context, a *rules.Action) {
@@ -158,7 +158,7 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 		return
 	}
 	for _, node := range s.waiting {
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), k.cfg.WorkerPath), &messages.FenceVolume{
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.FenceVolume{
 			Header: k.header(), Volume: a.Volume, Generation: a.Generation,
 		})
 	}

@@ -186,10 +186,10 @@ func (s *serving) open(ctx context.Context) error {
 		return err
 	}
 	s.client = edge.New(edge.Config{
-		Asker: s.node.Edge(), Gateway: s.node.Local(actors.GatewayPath), Volumes: s.data.Volumes,
-		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.WorkerPath) },
-		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, actors.NodePath) },
-		Catalog: actors.Catalog(s.node), History: s.node.Local(actors.HistoryPath),
+		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Volumes: s.data.Volumes,
+		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.WorkerPath) },
+		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
+		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath),
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})
