@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/xml"
 	"fmt"
+	"hash"
 	"net/url"
 	"strings"
 	"time"
@@ -18,13 +19,15 @@ type s3Signer struct {
 	payload bool // sign the SHA-256 of each body, too
 	presign bool // put the signature into the query
 	scope   string
-	key     []byte // derived for scope
+	mac     hash.Hash // has the key that is derived for scope
+	second  int64     // Unix time of now
+	now     string
 }
 
-func mac(key []byte, text string) []byte {
-	h := hmac.New(sha256.New, key)
-	h.Write([]byte(text))
-	return h.Sum(nil)
+func (s *s3Signer) sum(text string) []byte {
+	s.mac.Reset()
+	s.mac.Write([]byte(text))
+	return s.mac.Sum(nil)
 }
 
 func sha256Hex(b []byte) string {
@@ -34,17 +37,18 @@ func sha256Hex(b []byte) string {
 
 // sign returns the target of a request and the header lines that sign it.
 func (s *s3Signer) sign(host string, q request) (target, header string) {
-	now, payload := time.Now().UTC().Format("20060102T150405Z"), "UNSIGNED-PAYLOAD"
-	if !strings.HasPrefix(s.scope, now[:8]) {
-		s.scope, s.key = now[:8]+"/us-east-1/s3/aws4_request", []byte("AWS4tiercel")
+	if at := time.Now(); at.Unix() != s.second { // the client shares the processors with the server, so it saves work
+		s.second, s.now = at.Unix(), at.UTC().Format("20060102T150405Z")
+		s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request", hmac.New(sha256.New, []byte("AWS4tiercel"))
 		for step := range strings.SplitSeq(s.scope, "/") {
-			s.key = mac(s.key, step)
+			s.mac = hmac.New(sha256.New, s.sum(step))
 		}
 	}
+	now, payload := s.now, "UNSIGNED-PAYLOAD"
 	path, query, _ := strings.Cut(q.path, "?")
 	signature := func(rest string) string {
 		canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\n" + rest + "\n" + payload
-		return hex.EncodeToString(mac(s.key, "AWS4-HMAC-SHA256\n"+now+"\n"+s.scope+"\n"+sha256Hex([]byte(canonical))))
+		return hex.EncodeToString(s.sum("AWS4-HMAC-SHA256\n" + now + "\n" + s.scope + "\n" + sha256Hex([]byte(canonical))))
 	}
 	if s.presign {
 		query = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + url.QueryEscape("tiercel/"+s.scope) +

@@ -20,14 +20,17 @@ func (x *FileRow) SetAttributes(f *FileAttributes) {
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {
-	const numbersAndTags = 256
+	const numbersAndTags, perEntry = 256, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
-	if f == nil || len(put.Extents) != 1 || len(f.Meta) > 0 || f.Conditions != nil || f.LinkStamp != nil ||
-		put.Shares != nil || f.Lock != nil {
+	if f == nil || len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil {
 		return proto.Size(c)
 	}
-	return numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)
+	size := numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)
+	if f.Conditions != nil {
+		size += perEntry + proto.Size(f.Conditions)
+	}
+	return size + perEntry*len(f.Meta) + model.MetaBytes(f.Meta)
 }
 
 // MarshalDeterministic renders m with its map entries sorted, so that equal

@@ -135,7 +135,7 @@ func sameRow[R proto.Message](a, b R) bool { return proto.Equal(a, b) }
 // decode reads a row. It halts the catalog if the row is damaged.
 func (c *Catalog) decode(key, value string, row proto.Message) bool {
 	c.scratch = append(c.scratch[:0], value...)
-	if err := proto.Unmarshal(c.scratch, row); err != nil {
+	if err := messages.UnmarshalRow(c.scratch, row); err != nil {
 		c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", key, err)
 		return false
 	}

@@ -3,6 +3,7 @@ package request
 import (
 	"cmp"
 	"io"
+	"slices"
 	"sync"
 )
 
@@ -45,9 +46,9 @@ func (s *Env) ReturnPiece(buf *[]byte) {
 func (r *protocolCall) Send(content io.ReadCloser, length int64) error {
 	response := &r.HTTP.Response
 	if length <= SmallFileBytes {
-		body := append(response.SwapBody(nil)[:0], make([]byte, length)...)
-		_, err := io.ReadFull(content, body)
-		response.SwapBody(body)
+		body := slices.Grow(response.SwapBody(nil)[:0], int(length))[:length]
+		n, err := io.ReadFull(content, body)
+		response.SwapBody(body[:n])
 		return cmp.Or(err, content.Close())
 	}
 	p := &pieces{env: r.Env, content: content, buf: r.Env.TakePiece()}

@@ -66,7 +66,7 @@ func (r *request) getObject() error {
 	if part > 0 && partCount(row) > 0 {
 		r.setHeader("x-amz-mp-parts-count", strconv.Itoa(partCount(row)))
 	}
-	if r.field(sumPrefix+"mode") == "ENABLED" {
+	if stored.algorithm != "" {
 		r.setSum(stored, storedSum(row).kind()) // the kind is that of the object, also for a part
 	}
 	return nil
@@ -93,9 +93,12 @@ func (r *request) checkReadParams() (part int, err error) {
 	return part, err
 }
 
-// selectBytes returns the bytes that a read asks for, and their checksum if it is known.
+// selectBytes returns the bytes that a read asks for, and their checksum if it is wanted and known.
 func (r *request) selectBytes(row *messages.FileRow, part int) (s span, partial bool, stored sum, err error) {
-	if stored = storedSum(row); part > 0 {
+	if r.field(sumPrefix+"mode") == "ENABLED" {
+		stored = storedSum(row)
+	}
+	if part > 0 {
 		if s, err = r.partSpan(row, part); err == nil && partCount(row) > 0 {
 			stored.value = partSums(row)[part-1]
 		}
@@ -118,15 +121,19 @@ func (r *request) describe(row *messages.FileRow) {
 	head, meta := &r.http.Response.Header, model.DecodeHeaders(row.Meta)
 	head.SetContentType(cmp.Or(r.param("response-content-type"), row.ContentType, defaultType))
 	head.SetLastModified(modified(row))
-	head.Set("ETag", etagOf(row))
-	head.Set("Accept-Ranges", "bytes")
-	head.Set("Content-Security-Policy", "sandbox")
-	head.Set("X-Content-Type-Options", "nosniff")
-	head.Set(fieldStorageClass, classOf(row.TierAsked))
-	for i, value := range meta.Headers {
-		if len(r.query) > 0 {
-			value = cmp.Or(r.param("response-"+model.HeaderNames[i]), value)
+	head.Add("ETag", etagOf(row))
+	head.Add("Accept-Ranges", "bytes")
+	head.Add("Content-Security-Policy", "sandbox")
+	head.Add("X-Content-Type-Options", "nosniff")
+	head.Add(fieldStorageClass, classOf(row.TierAsked))
+	for _, p := range slices.Backward(r.query) { // the first of several counts
+		if name, overrides := strings.CutPrefix(p.Name, "response-"); overrides && p.Value != "" {
+			if i := slices.Index(model.HeaderNames[:], name); i >= 0 {
+				meta.Headers[i] = p.Value
+			}
 		}
+	}
+	for i, value := range meta.Headers {
 		r.setHeader(responseHeaders[i], value)
 	}
 	for name, value := range meta.User {

@@ -59,11 +59,14 @@ func (s *Server) addRoutes(table []operation) {
 
 // route finds the operation of a request, or rejects one that does not exist here.
 func (r *request) route() error {
-	path, kind := "/"+r.bucket, "BUCKET"
-	if r.key != "" {
-		path, kind = path+"/"+r.key, "OBJECT"
-	} else if r.bucket == "" {
-		kind = "SERVICE"
+	path, kind := r.wire.Path, "OBJECT"
+	switch {
+	case r.bucket == "":
+		path, kind = "/", "SERVICE"
+	case r.key == "":
+		path, kind = "/"+r.bucket, "BUCKET"
+	case r.wire.HostBucket != "":
+		path = "/" + r.bucket + path
 	}
 	if handler, _ := r.router.Lookup(r.method, path, nil); handler != nil {
 		r.http.SetUserValue(requestKey{}, r)

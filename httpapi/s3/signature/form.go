@@ -46,8 +46,8 @@ func (v *Verifier) verifyFormV4(fields map[string]string, now time.Time) (*Signe
 	if name := fields["x-amz-algorithm"]; name != algorithm {
 		return nil, s3err.InvalidArgument("X-Amz-Algorithm", name, "Only AWS4-HMAC-SHA256 is supported")
 	}
-	at, err := time.Parse(timestampLayout, fields["x-amz-date"])
-	if err != nil {
+	at, valid := parseTimestamp(fields["x-amz-date"])
+	if !valid {
 		return nil, s3err.InvalidArgument("X-Amz-Date", fields["x-amz-date"],
 			"X-Amz-Date must be formated via ISO8601 Long format")
 	}

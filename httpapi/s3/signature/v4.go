@@ -15,9 +15,20 @@ const (
 	algorithm       = "AWS4-HMAC-SHA256"
 	signatureParam  = "X-Amz-Signature"
 	timestampLayout = "20060102T150405Z"
-	dayLayout       = "20060102"
 	maxLifetime     = 7 * 24 * time.Hour // of a presigned URL or a form
 )
+
+// parseTimestamp parses timestampLayout. It converts the text to RFC 3339, for which package time has a fast path.
+func parseTimestamp(t string) (at time.Time, valid bool) {
+	if len(t) != len(timestampLayout) {
+		return at, false
+	}
+	err := at.UnmarshalText([]byte{
+		t[0], t[1], t[2], t[3], '-', t[4], t[5], '-', t[6], t[7], t[8],
+		t[9], t[10], ':', t[11], t[12], ':', t[13], t[14], t[15],
+	})
+	return at, err == nil
+}
 
 // credential is an access key and its scope, day/region/s3/aws4_request.
 type credential struct{ access, scope, day string }
@@ -36,7 +47,7 @@ func parseCredential(text string) (c credential, fault string) {
 	case terminal != "aws4_request":
 		return c, fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, terminal)
 	}
-	if _, err := time.Parse(dayLayout, day); err != nil {
+	if _, valid := parseTimestamp(day + "T000000Z"); !valid {
 		return c, fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
 			day)
 	}
@@ -90,8 +101,8 @@ func (v *Verifier) verifyHeaderV4(r *Request, s *scratch, components string, now
 		return nil, err
 	}
 	c.timestamp = cmp.Or(s.header("x-amz-date"), s.header("date"))
-	at, err := time.Parse(timestampLayout, c.timestamp)
-	if err != nil {
+	at, valid := parseTimestamp(c.timestamp)
+	if !valid {
 		if at, err = mail.ParseDate(c.timestamp); err != nil {
 			return nil, errNoDate
 		}
@@ -144,13 +155,13 @@ func (v *Verifier) verifyQueryV4(r *Request, s *scratch, q *presigned, now time.
 
 // checkLifetime checks that a presigned URL is valid now.
 func checkLifetime(q *presigned, day string, now time.Time) error {
-	at, err := time.Parse(timestampLayout, q.date)
-	if err != nil {
+	at, valid := parseTimestamp(q.date)
+	if !valid {
 		return malformedQuery(`X-Amz-Date must be in the ISO8601 Long Format "yyyyMMdd'T'HHmmss'Z'"`)
 	}
 	if !strings.HasPrefix(q.date, day) {
 		return malformedQuery("Invalid credential date %q. This date is not the same as X-Amz-Date: %q.", day,
-			q.date[:len(dayLayout)])
+			q.date[:len(day)])
 	}
 	seconds, err := strconv.ParseInt(q.expires, 10, 64)
 	switch until := at.Add(time.Duration(seconds) * time.Second); {
