@@ -170,7 +170,8 @@ func (t *tree) member() runtime.Actor {
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,
-		HoldsLog: t.data.holdsLog, Found: t.data.found, License: t.opt.License.GetLicense(), Announced: t.opt.Announced,
+		HoldsLog: t.data.holdsLog, Bootstrap: t.data.found, License: t.opt.License.GetLicense(),
+		Announced:  t.opt.Announced,
 		RandomPort: t.opt.RandomPort, Warn: t.addressWarning.Store,
 	})
 }

@@ -25,7 +25,7 @@ type besideJobs struct {
 func jobsCommand(w io.Writer, arguments []string) error {
 	b := besideJobs{out: w, limit: 50 << 20}
 	flags := b.flags("jobs")
-	flags.IntVar(&b.rounds, "rounds", 2*minRounds, "turns of half a second at rest, and as many beside the work")
+	flags.IntVar(&b.rounds, "rounds", 2*minRounds, "number of half-second rounds, both idle and during the job")
 	flags.Var(&b.limit, "limit", "`bytes` a second of a scrub or a rebalance")
 	if err := parse(flags, arguments); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (b *besideJobs) measure(dir string) (err error) {
 	if err := b.fill(); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "%s\n| beside | p99 at rest, ms | p99 beside it, ms | ratio |\n|---|--:|--:|--:|\n", machine())
+	fmt.Fprintf(b.out, "%s\n| job | p99 idle, ms | p99 during the job, ms | ratio |\n|---|--:|--:|--:|\n", machine())
 	if err := errors.Join(b.compare("snapshot", b.snapshot), b.compare("scrub", b.job)); err != nil {
 		return err
 	}
@@ -111,12 +111,12 @@ func (b *besideJobs) turnsWhile(running func() bool) (p99s []float64, err error)
 	return p99s, nil
 }
 
-func (b *besideJobs) compare(name string, beside func(name string) ([]float64, error)) error {
+func (b *besideJobs) compare(name string, during func(name string) ([]float64, error)) error {
 	rest, err := b.turnsWhile(func() bool { return true })
 	if err != nil {
 		return err
 	}
-	busy, err := beside(name)
+	busy, err := during(name)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}

@@ -13,13 +13,13 @@ import (
 
 const usage = `usage: bench <command> [flags]
 
-  suite      the standard set, side by side, on a server of its own
+  suite      the standard set, side by side, on a dedicated server
   compare    programs by turns in one run, as ratios (--old, --new)
   million    many small files: memory and disk per file, time to restart
   directory  'tiercel put' of many small files, new and unchanged
   largefile  one huge file in and out: speed and peak memory
   growth     whether writes, reads and listings get slower as the catalog grows
-  jobs       the p99 of writes beside a snapshot, a scrub and a rebalance
+  jobs       the p99 of writes during a snapshot, a scrub and a rebalance
   s3         the same work over REST and over S3, by turns
   fairness   one tenant alone, and competing with slow uploads and idle connections
   master     what thousands of simulated workers cost the master

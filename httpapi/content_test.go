@@ -62,7 +62,7 @@ func TestDigests_AreVerifiedOrRefused(t *testing.T) {
 				}
 				assert.Len(t, w.gw.puts, map[bool]int{true: 1}[stored])
 				if !r.last { // what is refused before its chunks were read ends the connection
-					assert.Equal(t, 200, readReply(t, br, "GET").status, "the connection goes on")
+					assert.Equal(t, 200, readReply(t, br, "GET").status, "the connection stays usable")
 				}
 			})
 		}

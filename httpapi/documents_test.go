@@ -160,7 +160,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 "warnings":[{"code":"other","severity":"warning","text":"one copy only","command":""}],
 	 "unknown":["license"]}`, status())
 
-	w.gw.notReady = "the master is away"
+	w.gw.notReady = "the master is offline"
 	assert.Contains(t, status(),
 		`"replication":{"debt_bytes":{"1":0,"2":0,"3":0},"oldest_debt_seconds":null,"pending_operations":2}`,
 		"the catalog's rows say the rest")

@@ -48,7 +48,7 @@ func (g *fakeGateway) note(call string) error {
 func (g *fakeGateway) started(kind messages.JobKind, subject string, dryRun bool) *messages.StartJobReply {
 	if dryRun {
 		return &messages.StartJobReply{
-			Plan: fakePlan(), PlanBytes: 200, PlanItems: 1, EstimateSeconds: 2, Blockers: []string{"n-3 is away"},
+			Plan: fakePlan(), PlanBytes: 200, PlanItems: 1, EstimateSeconds: 2, Blockers: []string{"n-3 is offline"},
 			Warnings: []string{"two stay"},
 		}
 	}

@@ -64,7 +64,7 @@ func TestJobs_TakeTheirOrders(t *testing.T) {
 
 func TestOperations_StartJobsOrSayWhatTheyWouldDo(t *testing.T) {
 	const plan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":200,"why":"n-1 is fuller"}],` +
-		`"plan_bytes":200,"plan_items":1,"estimate_seconds":2,"blockers":["n-3 is away"],"warnings":["two stay"]}`
+		`"plan_bytes":200,"plan_items":1,"estimate_seconds":2,"blockers":["n-3 is offline"],"warnings":["two stay"]}`
 	for _, c := range []struct {
 		method, path, body string
 		status             int
@@ -151,7 +151,7 @@ func TestOperations_EveryWayToAskWrongly(t *testing.T) {
 
 func TestOperations_SayWhenThereIsNoMaster(t *testing.T) {
 	w := inMemory(t, Config{})
-	w.gw.notReady = "an election is under way"
+	w.gw.notReady = "an election is in progress"
 	for _, line := range []string{
 		"GET /cluster/jobs", "GET /cluster/jobs/9", "POST /cluster/jobs/9/pause", "POST /cluster/rebalance",
 		"GET /cluster/rebalance", "POST /cluster/scrub",

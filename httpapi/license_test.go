@@ -47,7 +47,7 @@ func TestLicense_IsShownAndInstalled(t *testing.T) {
 	assert.JSONEq(t, want, string(r.body))
 	assert.Equal(t, []string{
 		"cluster", "install TIERCEL LICENSE 1\nand so on\n",
-	}, w.gw.asked, "the text goes on as it came")
+	}, w.gw.asked, "the text is forwarded unchanged")
 
 	e := wantError(t, w.do("PUT", storageURL+"/license", bodyOf("something else")), 400, "invalid_argument")
 	assert.Equal(t, "license_malformed", e.Error.Details["reason"])

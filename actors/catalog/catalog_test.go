@@ -37,7 +37,7 @@ func TestCatalog_ACommandThatItDoesNotKnowEndsTheNodeAndIsNotPassedOver(t *testi
 	m.catchUp()
 	r.log(&messages.Command{Origin: "of a newer version"})
 	m.feed(r.last(), r.last())
-	r.until("it goes on", func() bool { return !m.node.Up() })
+	r.until("the node did not halt", func() bool { return !m.node.Up() })
 	assert.Error(t, m.node.Halted())
 }
 

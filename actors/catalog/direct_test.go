@@ -25,6 +25,6 @@ func TestDirect_AnswersOnlyFromACompleteStateAtTheReadIndex(t *testing.T) {
 
 	r.log(&messages.Command{Origin: "of a newer version"})
 	m.feed(r.last(), r.last())
-	r.until("it goes on", func() bool { return !m.node.Up() })
+	r.until("the node did not halt", func() bool { return !m.node.Up() })
 	require.Nil(t, m.direct.Stat(stat), "the actor failed in the middle of a change")
 }

@@ -52,7 +52,7 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
 		ctx.Reply(&messages.SnapshotTaken{Error: messages.FromError(
 			model.Errorf(model.CodeUnavailable, "snapshot",
-				"nothing has changed since the last snapshot, or a snapshot is under way"))})
+				"nothing has changed since the last snapshot, or a snapshot is in progress"))})
 		return
 	}
 	conf, err := messages.MarshalDeterministic(c.conf)

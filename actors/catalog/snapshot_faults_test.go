@@ -56,7 +56,7 @@ func TestSnapshot_ThatIsSlowReportsProgressAndRefusesAnother(t *testing.T) {
 	m.node.SlowDisk(reportEvery/2, time.Hour)
 	m.ask(&messages.TakeSnapshot{})
 	r.until("no progress is reported", func() bool { _, ok := answer[*messages.SnapshotAdvanced](m); return ok })
-	require.Contains(t, m.snapshot().Error.GetMessage(), "under way")
+	require.Contains(t, m.snapshot().Error.GetMessage(), "in progress")
 }
 
 func TestSnapshot_AHurryAfterItsEndIsIgnored(t *testing.T) {

@@ -48,7 +48,7 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 		assert.Zero(t, reads)
 	}
 	r, err := n.Put(t.Context(), put("/models/a", content(100)))
-	require.NoError(t, err, "by its path it goes on")
+	require.NoError(t, err, "access by path still works")
 	assert.EqualValues(t, 1, r.Volumes[0].LicensedCopies, "and says so")
 	_, err = n.Retier(t.Context(), &model.RetierRequest{
 		Tenant: "default", Path: "/models/a", Tier: model.TierImportant,
@@ -66,7 +66,7 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 	assert.Equal(t, "enterprise", info.Level)
 	_, req := byName(model.TierCritical)
 	_, err = n.Put(t.Context(), req)
-	require.NoError(t, err, "at once: nobody goes by what was before")
+	require.NoError(t, err, "the new licence applies immediately")
 	_, kept, err = n.InstallLicense(t.Context(), text, true)
 	require.NoError(t, err)
 	assert.True(t, kept, "it is no newer than itself")

@@ -169,7 +169,7 @@ func TestForward_EveryQuestionReachesTheActorThatAnswersItAndComesBack(t *testin
 		if assert.NotNil(t, answer, name(q.msg)) {
 			assert.Equal(t, "from "+q.answerer, answer.GetError().GetMessage(), name(q.msg))
 			assert.Equal(t, name(messages.OperatorRequestOf(q.msg).Refusal(nil, nil)), name(answer),
-				"in the form of its own reply")
+				"using the reply type of the request")
 		}
 	}
 }

@@ -280,7 +280,7 @@ func (g *Gateway) sessionLost(ctx *runtime.Context) {
 	for _, o := range g.inOrder() {
 		if o.sequence != 0 {
 			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",
-				"the session ended while the request was under way; read to see what happened"))
+				"the session ended while the request was in flight; read the file to see whether it took effect"))
 		}
 	}
 	g.forgetStaged()

@@ -103,7 +103,7 @@ func TestGateway_ASecondAnswerToItsSessionChangesNothing(t *testing.T) {
 	r.outcome(&messages.Command{Proposal: r.opened}, &messages.CommandResult{Id: 70})
 	r.put("/b")
 	require.Len(t, r.commits, 2)
-	assert.EqualValues(t, 1, r.commits[1].Session, "the log knows what is under way by its session")
+	assert.EqualValues(t, 1, r.commits[1].Session, "the log identifies an in-flight request by its session")
 	assert.Greater(t, r.commits[1].Sequence, r.commits[0].Sequence)
 }
 

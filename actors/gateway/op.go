@@ -83,7 +83,7 @@ func (g *Gateway) admit(ctx *runtime.Context, h *messages.Header, o *op) bool {
 func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool {
 	o.from, o.request = ctx.Sender(), h.GetRequest()
 	if len(g.ops) >= maxOps || g.held+int64(len(o.body)) > g.cfg.QueueBytes {
-		code, why := model.CodeOverloaded, "too many writes are under way"
+		code, why := model.CodeOverloaded, "too many writes are in flight"
 		if !g.serving() {
 			code, why = model.CodeNoMaster, "there is no master and the queue for writes is full"
 		}

@@ -81,7 +81,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		timeout = min(timeout, queryTimeout)
 	}
 	if err == nil && g.reads.count >= maxReads {
-		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are under way; try again", g.reads.count)
+		err = model.Errorf(model.CodeOverloaded, "read", "%d reads are in flight; try again", g.reads.count)
 	}
 	g.reads.count++
 	if err != nil {

@@ -40,13 +40,13 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if n := g.master.SilentWorkers; n > 0 {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
-			"no heartbeat from %s; start them, or remove them from the cluster if they are gone for good",
+			"no heartbeat from %s; start them, or remove them from the cluster if they are lost",
 			namedOf(g.master.Silent, int(n))))
 	}
 	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
 		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
-			"the storm brake holds mass repair: %s; %d bytes would be copied. The brake is released when the workers "+
-				"return; if they are gone for good, release it ('tiercel workers "+
+			"the storm brake has paused mass repair: %s; %d bytes would be copied. Repair resumes when the workers "+
+				"return; if they are permanently lost, release the brake ('tiercel workers "+
 				"release-brake')", b.Reason, b.WouldMoveBytes))
 	}
 	s.Warnings = append(s.Warnings, shortage.Of(s.Cluster, s.WorkerNodes, s.Workers)...)

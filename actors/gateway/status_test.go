@@ -46,7 +46,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	g.completeStatus(s)
 	assert.Equal(t, "degraded", s.State)
 	assert.Equal(t, []string{
-		"no heartbeat from n-4, n-5 and 5 more; start them, or remove them from the cluster if they are gone for good",
+		"no heartbeat from n-4, n-5 and 5 more; start them, or remove them from the cluster if they are lost",
 	}, warning.Texts(s.Warnings))
 
 	member := func(node string, verified, damaged bool) *messages.VolumeMember {
@@ -107,7 +107,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 	g.completeStatus(s)
 	require.Len(t, s.Warnings, 1)
 	assert.Contains(t, s.Warnings[0].Text,
-		"the storm brake holds mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
+		"the storm brake has paused mass repair: 2 of 5 workers went missing within 5s; 86185185 bytes would be copied")
 
 	assert.Equal(t, "read_only", status(&messages.CapacityReport{}, &messages.CapacityReport{}).State)
 }

@@ -55,7 +55,7 @@ func (g *Gateway) onOpenUpload(ctx *runtime.Context, m *messages.OpenUpload) {
 		r.Error = messages.FromError(err)
 	case len(g.uploads) >= maxUploads:
 		r.Error = messages.FromError(model.Errorf(model.CodeOverloaded, "open upload",
-			"%d uploads are under way; try again", len(g.uploads)))
+			"%d uploads are in progress; try again", len(g.uploads)))
 	case !g.serving():
 		// Delay the reply, so that the body of a large file is not read before there is a master.
 		if len(g.opens) < maxUploads {
@@ -245,7 +245,7 @@ func givenUp(err error) error {
 		return err
 	}
 	return model.Errorf(model.CodeUnavailable, "upload",
-		"the upload was given up, because this node was away for too long; send the file again")
+		"the upload was aborted because this node was offline for too long; send the file again")
 }
 
 func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) error {

@@ -166,7 +166,7 @@ func TestPut_ALateCopyOfARefusalIsNotTheAnswerToTheNextTry(t *testing.T) {
 	r.outcome(r.commits[0], sealed)
 	require.Len(t, r.commits, 2, "the content went to another volume")
 	r.outcome(r.commits[0], sealed) // the command had been sent twice
-	assert.Len(t, r.commits, 2, "the second try is under way, and may take effect: a third would do it again")
+	assert.Len(t, r.commits, 2, "the second attempt may still take effect, so a third could duplicate it")
 	assert.Empty(t, r.received)
 	r.outcome(r.commits[1], &messages.CommandResult{Version: 9})
 	require.Len(t, r.received, 1)

@@ -25,7 +25,7 @@ const (
 )
 
 const noQuota = "the tenant's quota in the receiving cluster has no room for it; " +
-	"a large file needs room beside the one that it replaces"
+	"while a large file is replaced, both versions count against the quota"
 
 // lane sends one queue of one cluster to the other.
 type lane struct {

@@ -101,8 +101,8 @@ func onlyPart(id uint64, path string) *messages.LinkPiece {
 }
 
 func TestServe_RefusesChangesThatNeedALocalOperator(t *testing.T) {
-	create := func(tenant, founder string, dial *messages.LinkDial) *messages.ChangeLink {
-		row := &messages.LinkRow{Scope: &messages.LinkScope{Tenant: tenant, Founder: founder}, Peer: "a", Dial: dial}
+	create := func(tenant, origin string, dial *messages.LinkDial) *messages.ChangeLink {
+		row := &messages.LinkRow{Scope: &messages.LinkScope{Tenant: tenant, Founder: origin}, Peer: "a", Dial: dial}
 		return &messages.ChangeLink{Kind: &messages.ChangeLink_Create{Create: row}}
 	}
 	c, dial := &oneLink{}, &messages.LinkDial{Endpoints: []string{"http://elsewhere"}}

@@ -60,11 +60,11 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 
 func superseded(generation uint64, node string) error {
 	return model.Errorf(model.CodeStaleEpoch, "join",
-		"%s is at generation %d of this cluster: it was taken over, recovered or restored while this node was away. "+
+		"%s is at generation %d: the cluster was taken over, recovered or restored while this node was offline. "+
 			"After `tiercel recover` or `tiercel restore`, run `tiercel recover --worker` on this directory before "+
-			"anything starts this node again: its volumes stay in use. "+
-			"After `tiercel takeover`, start this node again with --join: its data, volumes included, "+
-			"is set aside in quarantine/, which no command undoes, and it joins anew, as a new node",
+			"this node restarts, to keep its volumes in use. "+
+			"After `tiercel takeover`, restart this node with --join: it moves its data, volumes included, "+
+			"to quarantine/ and joins as a new node. No command undoes that",
 		node, generation)
 }
 

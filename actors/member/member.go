@@ -33,9 +33,9 @@ type Config struct {
 	UpdateNode        func(func(*datadir.NodeFile)) error
 	// HoldsLog reports whether the data directory has ever had a log.
 	HoldsLog func() (bool, error)
-	// Found bootstraps a cluster on this node, with License as its initial licence. It blocks.
-	Found   func(model.ClusterID) error
-	License *messages.LicenseRow
+	// Bootstrap creates a cluster on this node, with License as its initial licence. It blocks.
+	Bootstrap func(model.ClusterID) error
+	License   *messages.LicenseRow
 	// Announced, if not nil, is called with the reason why this node is not admitted yet.
 	Announced func(ready bool, reason string)
 	// RandomPort is true if the system chose the node's port. A cluster that expects a node there is a coincidence.
@@ -63,15 +63,15 @@ const (
 
 // Member is the actor.
 type Member struct {
-	cfg       Config
-	phase     phase
-	began     time.Time
-	greeted   []string // addresses that were greeted: named by the operator, or remembered
-	hints     []string // addresses that discovery found
-	answered  map[string]bool
-	first     time.Time // of the first answer
-	admission admission
-	founding  bool // this process was chosen to bootstrap the cluster
+	cfg           Config
+	phase         phase
+	began         time.Time
+	greeted       []string // addresses that were greeted: named by the operator, or remembered
+	hints         []string // addresses that discovery found
+	answered      map[string]bool
+	first         time.Time // of the first answer
+	admission     admission
+	bootstrapping bool // this process was chosen to bootstrap the cluster
 
 	peers          map[string]*peer // by node, this one excluded
 	master         *messages.MasterReady

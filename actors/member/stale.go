@@ -34,7 +34,7 @@ func (m *Member) onStaleNoted(ctx *runtime.Context, n *staleNoted) {
 // stale returns why a directory that was refused as a copy does not start again.
 func stale(id *datadir.NodeFile) error {
 	return model.Errorf(model.CodeConflict, "join", "this directory was refused as a copy or an old backup: %s had "+
-		"been started %d times elsewhere. Start that one; if its directory is gone for good, `tiercel recover "+
+		"been started %d times elsewhere. Start the original. If its directory is lost, `tiercel recover "+
 		"--worker --discard-log` turns this directory into a worker and keeps its volumes; or start with an empty "+
 		"directory", id.NodeID, id.StaleAt)
 }

@@ -50,7 +50,7 @@ func (l *Log) awaitCommitted(ctx *runtime.Context) {
 		// The catalog has installed a snapshot that Raft refused, because a new term had begun. At the next start the
 		// log continues after that snapshot.
 		ctx.Runtime().Halt(model.Errorf(model.CodeUnavailable, "follow the log",
-			"the log of this node ends at entry %d, and its catalog has a snapshot of entry %d: %w", index, l.applied,
+			"this node's log stops at entry %d, but its catalog has a snapshot of entry %d: %w", index, l.applied,
 			runtime.ErrStartAgain))
 		return
 	}
@@ -70,8 +70,8 @@ func (l *Log) awaitCommitted(ctx *runtime.Context) {
 	if a.waited += l.cfg.Tick; !a.over && a.waited < l.awaitFor() {
 		return
 	}
-	ctx.Log().Warn("the cluster goes on without the newest changes: no voter in contact has them; "+
-		"they are made again when a node that has them comes back",
+	ctx.Log().Warn("the cluster continues without the newest changes: no reachable voter has them; "+
+		"they will be replayed when a node that has them returns",
 		"probably_on", a.on, "committed", l.history.floor.Index, "newest_here", newest.Index)
 	// A voter with a restored disk may have voted in terms that it has forgotten, so the next term must be a new one.
 	l.history.hadLeader = false

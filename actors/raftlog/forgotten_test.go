@@ -25,7 +25,7 @@ func TestLog_AVoterLearnsFromAFormerLeaderThatItHasLostEntries(t *testing.T) {
 		}
 		voter.node.Crash(false)
 		former.ask(&messages.TransferLeadership{Header: &messages.Header{}, RaftId: next.id})
-		r.until("the lead does not move", next.leads)
+		r.until("leadership did not move", next.leads)
 		r.world.Partition(voter.node.ID(), former.node.ID())
 		voter.restoreDisk(old)
 		r.proposeMany(10)

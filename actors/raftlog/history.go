@@ -143,10 +143,10 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	}
 	d.passedLeadAt = ctx.Now()
 	if err := l.transfer(ctx, best); err != nil {
-		ctx.Log().Info("the lead cannot be handed over yet", "error", err)
+		ctx.Log().Info("cannot transfer leadership yet", "error", err)
 		return
 	}
-	ctx.Log().Warn("this node hands the lead over: its disk was restored, and it gets a new Raft id",
+	ctx.Log().Warn("transferring leadership: this node's disk was restored, so it needs a new Raft id",
 		"reason", d.restored)
 }
 

@@ -52,7 +52,7 @@ func TestLog_AVoterThatHasForgottenSomethingIsReplacedWhenTheOthersAreAMajority(
 	r.proposeMany(10)
 	r.world.Run(time.Second) // the leader knows who is there
 	forgetful.restoreDisk(old)
-	r.until("it goes on under its Raft id", func() bool { return !forgetful.node.Up() })
+	r.until("it keeps running with its old Raft id", func() bool { return !forgetful.node.Up() })
 	assert.NotEmpty(t, forgetful.file.GaveUpLog)
 }
 
@@ -71,7 +71,7 @@ func TestLog_AVoterThatStaysAfterAllDoesNotKeepAnotherFromBeingReplaced(t *testi
 	}
 	r.world.Run(2 * time.Second) // it has its log again, and says so
 	forgetful.restoreDisk(old)
-	r.until("it goes on under its Raft id", func() bool { return !forgetful.node.Up() })
+	r.until("it keeps running with its old Raft id", func() bool { return !forgetful.node.Up() })
 	assert.True(t, stays.node.Up())
 }
 

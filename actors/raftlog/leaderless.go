@@ -77,7 +77,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		return l.loneVoterReason()
 	}
 	if l.isStandby() {
-		return "the master is silent, and no other node votes; start it, or, if it is gone for good, " +
+		return "the master is silent, and no other node votes; start it, or, if it is permanently lost, " +
 			"let this standby take over: 'tiercel takeover --help'"
 	}
 	heard := func(id uint64) bool {
@@ -99,6 +99,6 @@ func (l *Log) leaderlessReason(now time.Time) string {
 	slices.Sort(missing)
 	all := len(l.conf.Voters)
 	return fmt.Sprintf("there is no master: this node hears %d of the %d voters, and %d must agree; "+
-		"start the others: %s (if they run, or are gone for good: 'tiercel takeover --help')", all-len(missing), all,
+		"start the others: %s (if they are running or lost, see 'tiercel takeover --help')", all-len(missing), all,
 		all/2+1, strings.Join(missing, ", "))
 }

@@ -51,7 +51,7 @@ func (l *Log) catchUpWithLearners(ctx *runtime.Context) bool {
 	case len(silent) > 0:
 		ctx.Log().Warn("this node leads although its standby has not answered. "+
 			"If the disk of this node was restored from an older state, changes that only the standby has will be "+
-			"set aside there", "silent", silent)
+			"quarantined there", "silent", silent)
 	}
 	a.on = false
 	l.raiseTerm(ctx)
@@ -98,7 +98,7 @@ func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessage
 	}
 	if term := l.termAt(req.Last); term != 0 && term != req.LastTerm {
 		ctx.Log().Error("the logs of the only voter and of its standby contradict each other; "+
-			"'tiercel takeover' lets one of them go on, and sets the other aside",
+			"'tiercel takeover' keeps one log and quarantines the other",
 			"voter", req.Node, "entry", req.Last, "term", term, "term_there", req.LastTerm)
 		return
 	}

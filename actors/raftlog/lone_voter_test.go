@@ -122,6 +122,6 @@ func TestLog_AProposalWithoutACommandIsRefused(t *testing.T) {
 	r.until("no answer", func() bool { _, ok := answerLeader[*messages.ProposeReply](m); return ok })
 	refused, _ := answerLeader[*messages.ProposeReply](m)
 	assert.Equal(t, "invalid_argument", refused.Error.GetCode())
-	assert.True(t, m.leads(), "the log goes on")
+	assert.True(t, m.leads(), "the voter still leads")
 	r.command()
 }

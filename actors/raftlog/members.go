@@ -54,7 +54,7 @@ func (l *Log) proposeVoters(ctx *runtime.Context, m *messages.ChangeVoters) erro
 		return nil
 	}
 	if l.changing > l.applied || logconf.Joint(l.conf) {
-		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is under way")
+		return model.Errorf(model.CodeConflict, "change voters", "another change of the voters is in progress")
 	}
 	// For people who read the log.
 	change.Context = []byte(m.Cause)

@@ -211,7 +211,7 @@ type supersededNoted struct {
 
 func (l *Log) onSupersededNoted(ctx *runtime.Context, m *supersededNoted) {
 	ctx.Runtime().Halt(model.Errorf(model.CodeStaleEpoch, "join log",
-		"%s is at generation %d of this cluster: it was taken over while this node was away (noting it: %v). "+
-			"Start this node again with --join to set its data aside in quarantine/ and join anew", m.node,
+		"%s is at generation %d: the cluster was taken over while this node was offline (recording this: %v). "+
+			"Restart this node with --join to move its data to quarantine/ and join as a new node", m.node,
 		m.generation, m.err))
 }

@@ -105,7 +105,7 @@ func TestLog_HurriesASnapshotWhenTheLogBehindItGrowsLong(t *testing.T) {
 		m.ask(&messages.WantSnapshot{})
 		r.proposeMany(1)
 	}
-	require.Zero(t, m.unheard, "no snapshot is under way")
+	require.Zero(t, m.unheard, "no snapshot is in flight")
 	assert.Zero(t, m.hurried)
 	r.proposeMany(100)
 	assert.Equal(t, 1, m.hurried, "it is not hurried")

@@ -187,7 +187,7 @@ func TestLog_AMemberThatMeetsAHigherGenerationNotesItAndEnds(t *testing.T) {
 	r := newRig(t, 1, 3, 3)
 	m := r.leader()
 	m.say(1+m.id%3, func(x *messages.RaftMessages) { x.Generation = 4 })
-	r.until("it goes on as a fork", func() bool { return !m.node.Up() })
+	r.until("it keeps running as a fork", func() bool { return !m.node.Up() })
 	assert.ErrorContains(t, m.node.Halted(), "generation 4")
 	assert.EqualValues(t, 4, m.file.SupersededBy)
 }

@@ -162,7 +162,7 @@ func TestLog_AFullDiskRefusesNewCommandsAndKeepsTheOneItWasWriting(t *testing.T)
 	assert.Equal(t, []uint64{second}, refused.Proposals, "only what came when the disk was known to be full")
 	assert.Equal(t, "cluster_full", refused.Error.GetCode())
 	read, ok := answerLeader[*messages.ReadIndexReply](m)
-	require.True(t, ok, "reads go on")
+	require.True(t, ok, "reads still work")
 	assert.Nil(t, read.Error)
 
 	m.node.FS().SetCapacity(0)
@@ -176,7 +176,7 @@ func TestLog_AFailedSyncEndsTheNode(t *testing.T) {
 	m := r.leader()
 	m.node.FS().FailNextSync("log/*", 1)
 	n := m.propose()
-	r.until("it goes on after a failed sync", func() bool { return !m.node.Up() })
+	r.until("it keeps running after a failed sync", func() bool { return !m.node.Up() })
 	assert.ErrorContains(t, m.node.Halted(), "could not be made durable")
 	assert.False(t, m.applied(n))
 }
@@ -228,7 +228,7 @@ func TestLog_ALeaderHandsItsPutsToTheCatalogDecoded(t *testing.T) {
 	}
 	r.world.Isolate(m.node.ID())
 	lost := put()
-	r.until("it goes on leading", func() bool { return !m.leads() })
+	r.until("it did not step down", func() bool { return !m.leads() })
 	r.command()
 	r.world.HealAll()
 	r.world.Run(2 * time.Second)

@@ -54,7 +54,7 @@ func GiveUpLog(dir *datadir.Dir, random io.Reader) (*GivenUp, error) {
 	}
 	reason := fmt.Sprintf(
 		"The log of %s was given up: %s.\nThis directory holds the log and the snapshots as they were. "+
-			"The node goes on under another Raft id, with\nits volumes. Nothing here is used or deleted.",
+			"The node keeps its volumes and continues with\na new Raft id. Nothing here is used or deleted.",
 		id.NodeID, id.GaveUpLog)
 	var err error
 	if out.Aside, err = dir.SetLogAside(fmt.Sprintf("given-up-%016x", id.RaftID), reason); err != nil {

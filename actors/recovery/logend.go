@@ -38,9 +38,9 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	}
 	if lost != "" {
 		return nil, model.Errorf(model.CodeConflict, op,
-			"there is no log here to go on with: %s. If the cluster goes on without this node, `tiercel recover "+
+			"this directory has no usable log: %s. If the cluster is running without this node, `tiercel recover "+
 				"--worker` keeps its volumes, and a start with --join rejoins the cluster. If not, take over on "+
-				"another voter, or on the standby (role learner in `tiercel workers`), whose log is there; if all of "+
+				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
 				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
 	b, err := newestSnapshot(op, fs)

@@ -27,11 +27,11 @@ func (b *base) checkHold() error {
 
 // nextGeneration turns the catalog into that of a new generation. It also raises the cluster version to the one that
 // the scan of the volumes needs, because absent workers would hold an upgrade back.
-func (b *base) nextGeneration(generation uint64, fork string, founder model.NodeID, now time.Time) error {
+func (b *base) nextGeneration(generation uint64, fork string, first model.NodeID, now time.Time) error {
 	index := b.cat.Applied() + b.cat.GapBefore(generation)
 	for i, cmd := range []*messages.Command{
 		{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
-			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(founder),
+			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(first),
 		}}},
 		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Scan}}},
 	} {

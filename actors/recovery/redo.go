@@ -54,7 +54,7 @@ func (r *Redone) Notice() string {
 	if *r == (Redone{}) {
 		return ""
 	}
-	s := fmt.Sprintf("the cluster had forgotten changes that this node knew, and they are made again: "+
+	s := fmt.Sprintf("replayed changes that were missing from the cluster's log: "+
 		"%d files are back at their path, %d have their newer content, "+
 		"%d have their content again, %d are deleted or renamed; %d are under %s, because the cluster has changed "+
 		"their path since",
@@ -121,7 +121,7 @@ func (r *redoing) redoAll(ctx context.Context) error {
 		return err
 	}
 	if status.Unchecked {
-		return model.Errorf(model.CodeNoMaster, "make changes again", "there is no master")
+		return model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
 	}
 	r.generation = status.Cluster.GetGeneration()
 	for i, node := range status.WorkerNodes {
@@ -202,7 +202,7 @@ func (r *redoing) now(ctx context.Context, tenant, path string) (*messages.FileR
 	case err != nil:
 		return nil, err
 	case s.Unchecked:
-		return nil, model.Errorf(model.CodeNoMaster, "make changes again", "there is no master")
+		return nil, model.Errorf(model.CodeNoMaster, "replay changes", "there is no master")
 	}
 	return s.Row, nil
 }

@@ -61,7 +61,7 @@ func (b *awayBody) next() {
 	}
 	b.err = errNowhere
 	if len(b.from.away) > 0 {
-		b.err = model.Errorf(model.CodeUnavailable, "make changes again",
+		b.err = model.Errorf(model.CodeUnavailable, "replay changes",
 			"content may be on %s, which cannot be reached", strings.Join(b.from.away, ", "))
 	}
 	for _, node := range b.from.nodes {

@@ -98,8 +98,8 @@ func TestStory_PiecesOfTheJournalAreCarriedFromMachinesThatCannotBeReached(t *te
 	all, err := recovery.Recover(p.story.recoverOptions(p.story.hosts[0], false))
 	require.NoError(t, err)
 
-	founder := p.story.hosts[2]
-	whole := p.story.recoverOptions(founder, true)
+	first := p.story.hosts[2]
+	whole := p.story.recoverOptions(first, true)
 	alone, others := whole, whole
 	alone.Dirs, others.Dirs = whole.Dirs[:1], whole.Dirs[1:]
 	for i, other := range others.Dirs {
@@ -124,7 +124,7 @@ func TestStory_PiecesOfTheJournalAreCarriedFromMachinesThatCannotBeReached(t *te
 	assert.Equal(t, all.JournalTo, report.JournalTo, "as far as with every directory")
 	_, err = recovery.AsWorker(others)
 	require.NoError(t, err)
-	p.comeBack(founder)
+	p.comeBack(first)
 	require.True(t, p.story.world.RunUntil(func() bool { return len(p.story.unverified()) == 0 }, 2*time.Minute), "%v",
 		p.story.unverified())
 	p.requireAll(want)

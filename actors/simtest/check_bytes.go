@@ -175,7 +175,7 @@ func (s *story) mayBeUnreadable(v *messages.VolumeRow) bool {
 		switch {
 		case h == nil:
 		case h.gone && len(v.Members) == 1:
-			s.count("content of a founder's only copy lost with its disk")
+			s.count("content of the first node's only copy lost with its disk")
 			return true
 		case h.gone && tier == model.TierImportant && i == 0:
 			s.count("tier 2 content lost with its primary's disk")

@@ -12,6 +12,6 @@ func (s *story) checkLicense() {
 		m := s.master()
 		return m != nil && m.catalog != nil && !m.catalog.Cluster().GetLicense().GetExpired()
 	}, time.Minute) {
-		s.violate("a clock that was wrong for a while has ended the licence for good")
+		s.violate("a temporary clock error has permanently expired the licence")
 	}
 }

@@ -73,7 +73,7 @@ func TestStory_ACopyOfADataDirectoryDoesNotDisplaceTheOriginal(t *testing.T) {
 		copied := p.story.world.AddCopy("copy", victim.name, copyDisk(t, victim.node.FS()), victim.node.Incarnation()+1,
 			p.bootsCopy(seed))
 		require.True(t, p.story.world.RunUntil(func() bool { return !copied.Up() }, 10*time.Second),
-			"seed %d: the copy goes on", seed)
+			"seed %d: the copy keeps running", seed)
 		assert.ErrorContains(t, copied.Halted(), "the data directory was copied", "seed %d", seed)
 		p.story.world.Run(15 * heartbeatInterval)
 		require.True(t, victim.node.Up(), "seed %d: %v", seed, victim.node.Halted())
@@ -105,16 +105,16 @@ func TestStory_AnOldCopyOfADataDirectoryIsRefusedHoweverOftenItIsStarted(t *test
 		p.host = p.story.master()
 		copied := p.story.world.AddCopy("copy", victim.name, old, starts+1, p.bootsCopy(seed))
 		ends := func() bool { return !copied.Up() }
-		require.True(t, p.story.world.RunUntil(ends, 10*time.Second), "seed %d: the copy goes on", seed)
+		require.True(t, p.story.world.RunUntil(ends, 10*time.Second), "seed %d: the copy keeps running", seed)
 		for range 6 { // more often than the original was
 			copied.Restart()
-			require.True(t, p.story.world.RunUntil(ends, 10*time.Second), "seed %d: the copy goes on", seed)
+			require.True(t, p.story.world.RunUntil(ends, 10*time.Second), "seed %d: the copy keeps running", seed)
 			assert.ErrorContains(t, copied.Halted(),
 				"this directory was refused as a copy or an old backup", "seed %d", seed)
 		}
 		victim.turnOn()
 		require.True(t, p.story.world.RunUntil(func() bool { return victim.ready }, time.Minute),
-			"the original goes on")
+			"the original keeps running")
 
 		_, err := recovery.AsWorker(recovery.Options{
 			Dirs:   []recovery.Dir{{Name: "old", FS: copied.FS(), Node: victim.name}},

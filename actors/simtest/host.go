@@ -146,7 +146,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	return opt
 }
 
-// level returns the licence level with which the cluster is founded.
+// level returns the licence level with which the cluster is bootstrapped.
 func (s *story) level() license.Level { return cmp.Or(s.params.License, license.Enterprise) }
 
 // manyNodes sets the options for a cluster of several nodes.

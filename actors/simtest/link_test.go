@@ -91,7 +91,7 @@ func TestLink_ALargeFileKeepsToTheBandwidthAndResumesAfterBothSitesLostPower(t *
 		from.crashAll(true)
 		to.crashAll(true)
 		w.endsWith([]*edit{file})
-		require.LessOrEqual(t, w.wan.content, size+8*pieceBytes, "more than the parts under way was sent again")
+		require.LessOrEqual(t, w.wan.content, size+8*pieceBytes, "more than the parts in flight was sent again")
 	})
 }
 

@@ -45,7 +45,7 @@ func TestStory_ClientsNoticeNothingWhenTheMastersLogIsRestoredBesideAStandby(t *
 			Horizon: 12 * time.Second, Faults: restored, FaultCount: 4,
 		})
 		require.Empty(t, out.Violations, "seed %d", seed)
-		fired += out.Fired["log put back"]
+		fired += out.Fired["log rolled back"]
 	}
 	require.Positive(t, fired)
 }

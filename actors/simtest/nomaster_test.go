@@ -89,7 +89,7 @@ func TestStory_ANodeThatIsCutOffTakesNothingItKnewForTheTruth(t *testing.T) {
 	assert.NotNil(t, r.Row)
 	assert.True(t, r.Unchecked)
 	r = ask[*messages.StatReply](p, gatewayPath, stat("/models/new", false))
-	assert.Equal(t, "no_master", r.Error.GetCode(), "it exists; a client that hears 404 makes it again")
+	assert.Equal(t, "no_master", r.Error.GetCode(), "it exists; a client that gets 404 would recreate it")
 	assert.True(t, r.Unchecked)
 
 	// What a write depends on waits for a master.

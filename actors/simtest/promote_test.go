@@ -37,7 +37,7 @@ func TestStory_AMasterThatAnOperatorPromotedStaysItThoughOthersAreBetter(t *test
 	require.True(t, p.story.world.RunUntil(masterIs(worst), time.Minute))
 	m := ask[*messages.DescribeMasterReply](p, gatewayPath, &messages.DescribeMaster{Header: p.header()})
 	require.Nil(t, m.Error)
-	assert.Equal(t, string(worst.name), m.Node, "what is told at once is told of the new master")
+	assert.Equal(t, string(worst.name), m.Node, "the immediate reply describes the new master")
 	assert.True(t, m.Promoted)
 	assert.GreaterOrEqual(t, m.SinceUnixMs, before.UnixMilli())
 	require.Len(t, m.Candidates, 3)

@@ -194,7 +194,7 @@ func TestStory_AfterAFailoverWhatWasStagedIsReservedOnce(t *testing.T) {
 			p.story.world.RunUntil(func() bool { return p.story.master() != old && p.story.serving() }, time.Minute))
 
 		assert.EqualValues(t, 200, p.quota().ReservedBytes, "seed %d: used and staged", seed)
-		require.Nil(t, p.put("/models/a", "a", nil).Error, "seed %d: 100 fit beside the 200", seed)
+		require.Nil(t, p.put("/models/a", "a", nil).Error, "seed %d: 100 fit in addition to the 200", seed)
 		refused := p.put("/models/b", "b", nil).Error
 		assert.Equal(t, "200", refused.GetDetails()["reserved_bytes"], "seed %d: %v", seed, refused)
 		deleted := ask[*messages.MutationReply](p, gatewayPath, &messages.Delete{
@@ -243,7 +243,7 @@ func TestStory_QuotasAreListedLoweredTakenAwayAndForecast(t *testing.T) {
 	q := p.limit(250)
 	assert.EqualValues(t, []int64{250, 600, 6}, []int64{q.LimitBytes, q.UsedBytes, q.Files})
 	assert.Equal(t, string(model.CodeQuotaExceeded), p.put("/models/x", "x", nil).Error.GetCode())
-	require.Nil(t, p.put("/models/0", "y", nil).Error, "what raises nothing goes on")
+	require.Nil(t, p.put("/models/0", "y", nil).Error, "a write that does not increase usage succeeds")
 
 	p.limit(5000)
 	for n := range 8 {

@@ -18,10 +18,10 @@ import (
 )
 
 // recoverOptions returns options that list the disks of all hosts, starting with the bootstrap host.
-func (s *story) recoverOptions(founder *host, apply bool) recovery.Options {
+func (s *story) recoverOptions(first *host, apply bool) recovery.Options {
 	opt := recovery.Options{Random: randomReader{s.random}, Now: s.world.Now(), Apply: apply}
-	for _, h := range append([]*host{founder}, s.hosts...) {
-		if h == founder && len(opt.Dirs) > 0 {
+	for _, h := range append([]*host{first}, s.hosts...) {
+		if h == first && len(opt.Dirs) > 0 {
 			continue
 		}
 		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: string(h.name), FS: h.node.FS(), Node: h.name})
@@ -39,13 +39,13 @@ func (s *story) loseTheLog(t *testing.T, powerLoss bool) {
 }
 
 // comeBack starts every host, and waits until all serve.
-func (p *probe) comeBack(founder *host) {
+func (p *probe) comeBack(first *host) {
 	p.t.Helper()
-	founder.turnOn()
-	p.host = founder
+	first.turnOn()
+	p.host = first
 	p.waitReady()
 	for _, h := range p.story.hosts {
-		if h != founder {
+		if h != first {
 			h.turnOn()
 		}
 	}
@@ -136,16 +136,16 @@ func TestStory_AllVotersLoseTheirLogsAndEveryFileIsThereAgain(t *testing.T) {
 			before := p.story.master().catalog.Cluster()
 			p.story.loseTheLog(t, false)
 
-			founder := p.story.hosts[nodes-1]
-			plan, err := recovery.Recover(p.story.recoverOptions(founder, false))
+			first := p.story.hosts[nodes-1]
+			plan, err := recovery.Recover(p.story.recoverOptions(first, false))
 			require.NoError(t, err)
 			assert.Empty(t, plan.Fork, "nothing is done")
-			report, err := recovery.Recover(p.story.recoverOptions(founder, true))
+			report, err := recovery.Recover(p.story.recoverOptions(first, true))
 			require.NoError(t, err)
 			assert.Equal(t, before.Generation+1, report.Generation)
 			assert.Equal(t, before.ClusterId, string(report.ClusterID))
 			assert.Zero(t, report.Elsewhere, "%v", report.Missing)
-			p.comeBack(founder)
+			p.comeBack(first)
 			assert.Equal(t, report.Generation, p.story.master().catalog.Cluster().Generation)
 			p.requireAll(want)
 			assert.Empty(t, p.lostAndFound())
@@ -245,7 +245,7 @@ func TestRecover_RefusesWhatAnotherWayMissesLessOf(t *testing.T) {
 	opt.DiscardLog = true
 	report, err := recovery.Recover(opt)
 	require.NoError(t, err)
-	assert.NotEmpty(t, report.Dirs[0].Aside, "the log is set aside, not deleted")
+	assert.NotEmpty(t, report.Dirs[0].Aside, "the log is quarantined, not deleted")
 	names := strings.Join(p.story.hosts[0].node.FS().Names(), "\n")
 	for _, want := range []string{"/node.yaml", "/reason.txt", "/log/", "/snapshots/"} {
 		assert.Contains(t, names, report.Dirs[0].Aside+want)
@@ -338,8 +338,8 @@ func TestStory_ABackupFromBeforeMovesIsRestoredAndNewerVolumesAreScanned(t *test
 	workers.DiscardLog = true
 	_, err = recovery.AsWorker(workers)
 	require.NoError(t, err)
-	founder := p.story.addHostWith(disk)
-	p.host = founder
+	first := p.story.addHostWith(disk)
+	p.host = first
 	p.waitReady()
 	for _, h := range p.story.hosts[:5] {
 		h.turnOn()

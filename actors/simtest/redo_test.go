@@ -65,7 +65,7 @@ type fewChanges struct {
 
 func (f *fewChanges) use() error {
 	if f.left--; f.left < 0 {
-		return model.Errorf(model.CodeUnavailable, "change", "the node ends here")
+		return model.Errorf(model.CodeUnavailable, "change", "the node crashes here")
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (c *forgetfulCluster) lostChanges(files, cached []string) (want map[string]
 	put(files[1], "newer")
 	move(files[2], "/models/renamed")
 	remove(files[3])
-	put(files[3], "made again")
+	put(files[3], "re-created")
 	remove(files[4])
 	put(files[5], "lost, and a client has changed it since")
 	move(files[6], files[7])
@@ -202,7 +202,7 @@ func TestStory_ALogIsGivenUpWhereverTheNodeIsKilledMeanwhile(t *testing.T) {
 			require.NoError(t, data.Close())
 			assert.True(t, slices.ContainsFunc(dying.Names(), func(name string) bool {
 				return strings.HasPrefix(name, "quarantine/") && strings.HasSuffix(name, ".vol")
-			}), "copies of that time are set aside, too")
+			}), "copies of that time are quarantined, too")
 			break
 		}
 		killed++

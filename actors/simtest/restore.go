@@ -88,9 +88,9 @@ func (s *story) putLogBack(h *host, old diskState) {
 	s.noFaultsUntil = s.world.Elapsed() + logRecoveryTime
 	h.node.Crash(false)
 	if err := h.putBack(old.disk, "log", "snapshots"); err != nil {
-		s.violate("the log of %s cannot be put back: %v", h.name, err)
+		s.violate("the log of %s cannot be rolled back: %v", h.name, err)
 	}
-	s.count("log put back")
+	s.count("log rolled back")
 }
 
 // restoreMastersLog rolls back the log of the only voter, at a moment when its standby has caught up. The earlier log

@@ -19,7 +19,7 @@ type Params struct {
 	Seed       uint64
 	Nodes      int           // 0: one
 	Still      bool          // nothing is rebalanced or compacted by itself
-	License    license.Level // that the cluster is founded with; empty: enterprise
+	License    license.Level // of the new cluster; empty: enterprise
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off

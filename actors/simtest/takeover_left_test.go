@@ -59,7 +59,7 @@ func TestTakeOver_ThePlanSaysWhatOnlyTheMembersLeftBehindHold(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, plan.Left, plan.LeftUnknown)
 	assert.Equal(t, want, plan.Left.Files)
-	assert.Positive(t, plan.Left.Files, "some lie on the old master only")
+	assert.Positive(t, plan.Left.Files, "some are stored only on the old master")
 	assert.Less(t, plan.Left.Files, int64(len(paths)), "and some do not")
 	assert.Positive(t, plan.Left.Volumes)
 	assert.GreaterOrEqual(t, plan.Left.Bytes, uint64(100*plan.Left.Files))

@@ -82,7 +82,7 @@ func (w *Worker) restoreFiles(ctx *runtime.Context, missing []model.VolumeID) {
 				log.Error("a file of a volume was deleted or cut while this node used it, and its content is gone here",
 					"volume", id, "error", err)
 			case restored:
-				log.Warn("a file of a volume was deleted while this node used it; it was put back", "volume", id)
+				log.Warn("restored a volume file that was deleted while in use", "volume", id)
 			}
 			return nil
 		})

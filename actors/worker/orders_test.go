@@ -56,7 +56,7 @@ func TestWorker_AnOrderToOpenThatComesTwiceChangesNothing(t *testing.T) {
 	require.Nil(t, first.Error)
 	assert.Nil(t, r.open(1, 0).Error, "it is open")
 	second := r.write(1)
-	require.Nil(t, second.Error, "its writer goes on")
+	require.Nil(t, second.Error, "its writer is unaffected")
 	assert.Equal(t, endOf(first.Extent), second.Extent.Offset)
 }
 
@@ -164,7 +164,7 @@ func TestWorker_OnlyTheCopyThatIsNamedIsDropped(t *testing.T) {
 	require.Nil(t, r.open(1, 0).Error)
 	require.Nil(t, r.open(2, volume.DataStart).Error)
 	assert.NotNil(t, drop(1), "an order for the copy that was here before")
-	require.Nil(t, r.write(2).Error, "the present one goes on")
+	require.Nil(t, r.write(2).Error, "the current one is unaffected")
 	require.Nil(t, r.fence(2).Error)
 	assert.NotNil(t, drop(1), "nor does it go when it takes nothing more")
 	require.Nil(t, drop(2))

@@ -263,9 +263,9 @@ func (w *Worker) fill(ctx *runtime.Context, s *settling, data []byte) {
 }
 
 // giveUp discards an unfinished replacement, if there is one.
-func (w *Worker) giveUp(ctx *runtime.Context, beside *volume.Replacement) {
-	if beside != nil {
-		ctx.Offload(func() any { return &givenUp{beside.Discard()} })
+func (w *Worker) giveUp(ctx *runtime.Context, replacement *volume.Replacement) {
+	if replacement != nil {
+		ctx.Offload(func() any { return &givenUp{replacement.Discard()} })
 	}
 }
 

@@ -105,7 +105,7 @@ func (c *cluster) checkAlive() error {
 	case counters.Panics.Load() > 0:
 		return fmt.Errorf("%d panics in the master's actors", counters.Panics.Load())
 	case !c.formed():
-		return fmt.Errorf("the lead went to %s", c.catalog().Cluster().Master)
+		return fmt.Errorf("leadership moved to %s", c.catalog().Cluster().Master)
 	}
 	return nil
 }

@@ -28,9 +28,9 @@ var lines = []line{
 	{"coordinator, CPU per worker and interval", func(r Result) string { return ns(r.Coordinator) }},
 	{"catalog, CPU per worker and interval", func(r Result) string { return ns(r.Catalog) }},
 	{"all actors of the master's node, CPU per worker and interval", func(r Result) string { return ns(r.Node) }},
-	{"all join at once: membership, CPU per worker", func(r Result) string { return ns(r.JoinMembership) }},
-	{"all join at once: the master's node, CPU per worker", func(r Result) string { return ns(r.JoinNode) }},
-	{"all join at once: virtual time until the last is in", func(r Result) string {
+	{"concurrent joins: membership, CPU per worker", func(r Result) string { return ns(r.JoinMembership) }},
+	{"concurrent joins: the master's node, CPU per worker", func(r Result) string { return ns(r.JoinNode) }},
+	{"concurrent joins: virtual time until the last has joined", func(r Result) string {
 		return r.JoinTook.Round(time.Millisecond).String()
 	}},
 	{"heap of membership per worker", func(r Result) string { return fmt.Sprintf("%d B", r.MembershipBytes) }},

@@ -64,8 +64,8 @@ func (c *Client) Promote(ctx context.Context, worker string) (api.Promotion, err
 }
 
 // Init bootstraps a cluster from the waiting nodes, unless one already exists. It is safe to retry after any error.
-func (c *Client) Init(ctx context.Context) (api.Founding, error) {
-	return doJSON[api.Founding](ctx, c, order{
+func (c *Client) Init(ctx context.Context) (api.InitResult, error) {
+	return doJSON[api.InitResult](ctx, c, order{
 		op: "init", method: http.MethodPost, path: "/cluster/init", repeatable: true,
 	})
 }

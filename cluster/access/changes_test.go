@@ -46,7 +46,7 @@ func TestChangesBetween_NamesEachTokenThatLetsInAnother(t *testing.T) {
 			"changed ci (expires 2027-01-31T00:00:00Z, was never)"},
 		{"another name", []Entry{ci}, []Entry{with(ci, func(e *Entry) { e.Name = "cd" })},
 			"added cd (read-only of tenant acme); revoked ci"},
-		{"all at once", []Entry{ops, ci},
+		{"all changes together", []Entry{ops, ci},
 			[]Entry{
 				with(ops, func(e *Entry) { e.Hash, e.Expires = Hash{8}, end }),
 				{Name: "new", Hash: Hash{3}, Role: model.RoleReadOnly, Cluster: true},

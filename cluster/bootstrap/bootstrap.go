@@ -17,7 +17,7 @@ func Addresses(join []string) []string { return slices.Compact(slices.Sorted(sli
 // Decision is the outcome of Decide. Exactly one field is set.
 type Decision struct {
 	Cluster string // id of the cluster that exists already
-	Founder string // id of the node that will bootstrap the cluster
+	Node    string // id of the node that will bootstrap the cluster
 }
 
 // Decide judges the replies of the nodes at addresses, which come from Addresses. A nil reply is a node that has not
@@ -34,7 +34,7 @@ func Decide(own string, addresses []string, replies []*messages.AskFoundingReply
 	}
 	if len(addresses) == 0 {
 		return Decision{}, model.Errorf(model.CodeConflict, op,
-			"this node has no --join; with --discovery, start one node with --found instead")
+			"this node has no --join; with --discovery, start one node with --bootstrap instead")
 	}
 	var silent []string
 	for i, r := range replies {
@@ -52,7 +52,7 @@ func Decide(own string, addresses []string, replies []*messages.AskFoundingReply
 	if err := checkLicense(replies); err != nil {
 		return Decision{}, err
 	}
-	return Decision{Founder: replies[0].GetNode()}, nil
+	return Decision{Node: replies[0].GetNode()}, nil
 }
 
 // existing returns the one cluster that the nodes belong to, or "" if all wait.
@@ -63,8 +63,7 @@ func existing(own string, replies []*messages.AskFoundingReply) (string, error) 
 			if cluster != "" && r.ClusterId != cluster {
 				return "", model.Errorf(model.CodeConflict, op,
 					"%s belongs to cluster %s, but the node at %s to cluster %s, "+
-						"and they share no files. A node that first starts without --join founds a cluster of "+
-						"its own. "+
+						"and they share no files. A node that first starts without --join creates a new cluster. "+
 						"Stop the node whose files you do not need and move its data directory away, or correct --join",
 					holder, cluster, r.Address, r.ClusterId)
 			}

@@ -21,21 +21,21 @@ func waiting(join ...string) (addresses []string, out replies) {
 }
 
 func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
-	founds, exists := Decision{Founder: "n-a"}, Decision{Cluster: "c-1"}
+	bootstraps, exists := Decision{Node: "n-a"}, Decision{Cluster: "c-1"}
 	for name, c := range map[string]struct {
 		change func(replies)
 		want   Decision
 		code   model.Code
 	}{
-		"all wait": {change: func(replies) {}, want: founds},
+		"all wait": {change: func(replies) {}, want: bootstraps},
 		"a list in another order": {change: func(r replies) {
 			r[1].Join = []string{"b", "a", "c", "a"}
-		}, want: founds},
-		"the founder has founded":     {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
-		"a lost disk, one other runs": {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
-		"a lost disk, others down":    {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
-		"two lost disks, one is down": {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
-		"the founder is down":         {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
+		}, want: bootstraps},
+		"the first node has a cluster": {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
+		"a lost disk, one other runs":  {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
+		"a lost disk, others down":     {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
+		"two lost disks, one is down":  {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
+		"the first node is down":       {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
 		"another list": {change: func(r replies) {
 			r[1].Join = []string{"b", "c"}
 		}, code: model.CodeConflict},

@@ -154,7 +154,7 @@ func TestAffected_LooksAtNothingWhenAllIsWellAndAtABoundedNumberOfRowsElse(t *te
 	r.mustDo(transition("n-1", messages.WorkerState_HEALTHY, messages.WorkerState_UNREACHABLE, 5))
 	r.ix.visited = 0
 	p := affected.Files(r.c, "", "", 10, 3)
-	assert.Len(t, p.Files, 3, "an open volume whose only worker is away is stranded too")
+	assert.Len(t, p.Files, 3, "an open volume whose only worker is offline is stranded too")
 	assert.NotEmpty(t, p.Next)
 	assert.LessOrEqual(t, r.ix.visited, 12)
 }

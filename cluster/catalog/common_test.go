@@ -24,7 +24,7 @@ func TestCommonBelow_TheMastersTellWhereTwoLogsPart(t *testing.T) {
 		committed     uint64
 		want          uint64
 	}{
-		{"the old master went on alone", []start{{2, 10}}, []start{{2, 10}, {7, 500}}, 900, 500},
+		{"the old master continued alone", []start{{2, 10}}, []start{{2, 10}, {7, 500}}, 900, 500},
 		{"both had masters since", []start{{2, 10}, {3, 400}}, []start{{2, 10}, {7, 500}}, 900, 400 - 32},
 		{"the replaced log is short", []start{{2, 10}}, []start{{2, 10}, {7, 500}}, 450, 451},
 		{"the cluster has forgotten its first masters", []start{{2, 10}, {3, 40}},

@@ -48,7 +48,7 @@ func TestApply_TakesOrRefusesEveryKindOfCommandAtItsEdges(t *testing.T) {
 			_, err := r.c.Apply(r.index+1, cmd)
 			assert.True(t, proto.Equal(again, cmd), "apply has changed the command")
 			if err != nil {
-				assert.Equal(t, before, r.c.Applied(), "halted, and went on")
+				assert.Equal(t, before, r.c.Applied(), "applied an entry after halting")
 				return
 			}
 			assert.Empty(t, r.c.Verify())

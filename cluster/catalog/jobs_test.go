@@ -69,7 +69,7 @@ func TestJobs_AskedForAgainWithAnotherLimitGetsIt(t *testing.T) {
 		assert.Equal(t, id, again.Id)
 		assert.Equal(t, c.want, r.job(id).BytesPerSecond, "after %d was asked for", c.asked)
 	}
-	assert.EqualValues(t, 30, r.job(id).DoneBytes, "it goes on where it was")
+	assert.EqualValues(t, 30, r.job(id).DoneBytes, "the job resumes where it stopped")
 }
 
 func TestJobs_AReportOfAnOlderEpochSaysNothing(t *testing.T) {

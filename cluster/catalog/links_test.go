@@ -290,7 +290,7 @@ func TestLink_ATargetWithANewMasterClaimsNothingNewUntilAWalkHasEnded(t *testing
 	}
 	assert.EqualValues(t, 1000, completeAt(1000, true))
 	b.mustDo(masterStarted("n-1", 2))
-	assert.EqualValues(t, 1000, completeAt(2000, false), "its disk may have been put back")
+	assert.EqualValues(t, 1000, completeAt(2000, false), "its disk may have been rolled back")
 	assert.EqualValues(t, 3000, completeAt(3000, true))
 }
 

@@ -247,7 +247,7 @@ func TestSurvey_FindsWhatIsCountedWrongly(t *testing.T) {
 		differences[1]), "%v", differences)
 
 	_, ok := r.c.Survey(1)
-	assert.False(t, ok, "none is under way: it must be begun")
+	assert.False(t, ok, "none is in progress, so one must be started")
 }
 
 func TestRemoveQuota_OfATenantWithoutFilesLeavesNoRow(t *testing.T) {

@@ -68,10 +68,10 @@ func TestRecovery_TakesItsFounderInAtTheLicensedNumberOfWorkers(t *testing.T) {
 	nodes, _ := r.c.Workers()
 	require.Equal(t, []string{"w-1"}, nodes)
 	begin := recoverTo(2)
-	begin.GetRecoverCatalog().Founder = "w-founder"
+	begin.GetRecoverCatalog().Founder = "w-first"
 	r.mustDo(begin)
 	r.refuses(model.CodeLicenseDenied, register("w-other", nil))
-	r.mustDo(register("w-founder", func(w *messages.WorkerRow) { w.RaftId = 1001 }))
+	r.mustDo(register("w-first", func(w *messages.WorkerRow) { w.RaftId = 1001 }))
 	r.mustDo(register("w-1", func(w *messages.WorkerRow) { w.RaftId = 1002 }))
 	assert.Empty(t, r.c.Verify())
 }

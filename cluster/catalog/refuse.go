@@ -117,7 +117,7 @@ var refusals = map[reason]refusal{
 		"volume {volume} has {members} members; it is sealed, not reopened"},
 	"no_worker": {model.CodeNotFound, "there is no worker {node}"},
 	"worker_left": {model.CodeConflict,
-		"the worker {node} has left for good; start it with an empty data directory, as a new worker"},
+		"the worker {node} was permanently removed; to add it again, use an empty data directory"},
 	"worker_state": {model.CodeConflict, "the worker {node} is {state}"},
 	"sole_holder": {model.CodeConflict,
 		"the worker {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +
@@ -179,7 +179,7 @@ var refusals = map[reason]refusal{
 	"session_full": {model.CodeOverloaded,
 		"the session keeps {results} unanswered results; raise low water and try again"},
 	"uploads_full": {model.CodeOverloaded,
-		"the session has {uploads} uploads under way; finish or abort some"},
+		"the session has {uploads} uploads in progress; finish or abort some"},
 }
 
 // refuse returns the result for a reason. facts are pairs of name and value.

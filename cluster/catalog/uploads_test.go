@@ -199,7 +199,7 @@ func TestGarbage_IsReleasedInBoundedStepsByEntriesOfAnyKind(t *testing.T) {
 
 	r.mustDo(deleteFile("/big", nil))
 	bytes, files := r.used()
-	assert.Equal(t, []int64{50, 1}, []int64{bytes, files}, "usage falls at once")
+	assert.Equal(t, []int64{50, 1}, []int64{bytes, files}, "usage drops immediately")
 	assert.Equal(t, chunks-perEntry, r.ix.count("m/")-1)
 	assert.Equal(t, 1, r.ix.count("g/"))
 

@@ -194,7 +194,7 @@ func (a *audit) eachManifest() {
 		case m.chunks != int(m.end-m.begin):
 			a.problem("manifest %d of %s has %d chunks between %d and %d", id, m.owners[0], m.chunks, m.begin, m.end)
 		case m.garbage && (m.chunks > 0 && m.begin != m.first):
-			a.problem("garbage manifest %d goes on at chunk %d, and its next is %d", id, m.first, m.begin)
+			a.problem("garbage manifest %d continues at chunk %d, and its next is %d", id, m.first, m.begin)
 		case !m.garbage && (m.begin != 0 || m.extents != m.want || m.bytes != m.size):
 			a.problem("manifest %d of %s holds %d extents with %d bytes from chunk %d instead of %d with %d",
 				id, m.owners[0], m.extents, m.bytes, m.begin, m.want, m.size)

@@ -106,7 +106,7 @@ func TestVersions_AFileThatCameBackTwiceKeepsItsIDAndCanBeCompacted(t *testing.T
 		assert.Equal(t, r.index, r.c.RemovedAt())
 		r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", marker))
 		assert.Equal(t, r.index, r.c.RemovedAt())
-		assert.Equal(t, id, r.c.Version("default", "/a", r.index).VersionID(), "its new number names it, too")
+		assert.Equal(t, id, r.c.Version("default", "/a", r.index).VersionID(), "its new number also resolves to it")
 	}
 	r.retired(1)
 	r.evacuate(1, r.mustDo(createVolume(model.TierCritical, "n-1")).Id)

@@ -53,10 +53,10 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		blockers int
 	}{
 		"an open volume is left alone": {rows: []*messages.VolumeRow{volume(1, open, 0, 0)}},
-		"nothing names it": {rows: []*messages.VolumeRow{
+		"no live data": {rows: []*messages.VolumeRow{
 			volume(1, sealed, 1000, 0), volume(2, sealed, 0, 0),
 		}, want: []uint64{1, 2}},
-		"nothing names it, with no copy at all": {rows: []*messages.VolumeRow{
+		"no live data, with no copy at all": {rows: []*messages.VolumeRow{
 			with(volume(1, sealed, 1000, 0), func(v *messages.VolumeRow) {
 				v.Members = nil
 				v.Lost = []*messages.LostRange{{To: 9}}

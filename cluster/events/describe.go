@@ -15,7 +15,7 @@ import (
 type Description struct{ Kind, Severity, Text, Cause string }
 
 var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }{
-	messages.EventRow_FOUNDED:          {"cluster", warning.Info, "the cluster {subject} was founded"},
+	messages.EventRow_FOUNDED:          {"cluster", warning.Info, "the cluster {subject} was created"},
 	messages.EventRow_VERSION_RAISED:   {"cluster", warning.Info, "the cluster works as version {number}"},
 	messages.EventRow_TAKEN_OVER:       {"cluster", warning.Warning, "a take-over began generation {number}"},
 	messages.EventRow_RECOVERED:        {"cluster", warning.Warning, "a recovery began generation {number}"},
@@ -57,7 +57,7 @@ var workerStates = map[messages.WorkerState]struct{ severity, text string }{
 	messages.WorkerState_DEGRADED:       {warning.Warning, "is degraded"},
 	messages.WorkerState_UNREACHABLE:    {warning.Warning, "is unreachable"},
 	messages.WorkerState_DECOMMISSIONED: {warning.Warning, "is decommissioned until it returns"},
-	messages.WorkerState_LEFT:           {warning.Info, "left the cluster for good"},
+	messages.WorkerState_LEFT:           {warning.Info, "left the cluster permanently"},
 }
 
 var jobStates = map[messages.JobState]string{

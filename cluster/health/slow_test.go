@@ -50,7 +50,7 @@ func TestSlowDisks_AreMuchSlowerThanTheirPeers(t *testing.T) {
 		var slow []string
 		for at := time.Duration(0); at <= slowAfter; at += time.Second {
 			for _, d := range c.disks {
-				assert.Empty(t, s.Reason(d.Node), "%s: not at once", c.what)
+				assert.Empty(t, s.Reason(d.Node), "%s: not immediately", c.what)
 			}
 			s.Update(c.disks, time.Unix(0, 0).Add(at))
 		}
@@ -64,7 +64,7 @@ func TestSlowDisks_AreMuchSlowerThanTheirPeers(t *testing.T) {
 	var s SlowDisks
 	s.Update(speeds(1*ms, 1*ms, 104321*time.Microsecond), time.Unix(0, 0))
 	assert.Equal(t,
-		"making a write durable takes 100ms, on the other disks 1ms", s.Reason("n-3"), "a new master sees it at once")
+		"making a write durable takes 100ms, on the other disks 1ms", s.Reason("n-3"), "a new master sees it, too")
 }
 
 // changes plays one disk that changes its speed, and returns the seconds at which the

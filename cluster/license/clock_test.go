@@ -138,7 +138,7 @@ func TestNote_TakesBackALeapOfTheClocksUntilItIsADayOld(t *testing.T) {
 		assert.Equal(t, c.seen, row.SeenUnixMs, c.what)
 	}
 	ahead := told(installed, 2*hour, 20*year)
-	assert.True(t, NoteDue(ahead, time.UnixMilli(3*hour)), "the right time is told at once")
+	assert.True(t, NoteDue(ahead, time.UnixMilli(3*hour)), "the correct time is recorded immediately")
 	assert.False(t, NoteDue(ahead, time.UnixMilli(hour)))
 	assert.True(t, NoteDue(ahead, time.UnixMilli(20*year+hour)), "a leap that was right must be believed in the end")
 }

@@ -29,7 +29,7 @@ func TestStand_SaysWhetherTheLogsThatAreLeftAreEnough(t *testing.T) {
 			Summary{1, 2, 3, true}},
 		{"an old voter knows no better", []End{{1, 2, 4, alone}, {2, 3, 9, three}}, Summary{1, 2, 3, true}},
 		{"a standby does not vote", []End{{2, 2, 9, standby}}, Summary{0, 0, 1, false}},
-		{"the voter beside its standby", []End{{2, 2, 8, standby}, {1, 2, 9, standby}}, Summary{1, 1, 1, true}},
+		{"the voter and its standby", []End{{2, 2, 8, standby}, {1, 2, 9, standby}}, Summary{1, 1, 1, true}},
 		{"both halves of a change must agree", []End{{2, 2, 9, joint}, {3, 2, 9, joint}}, Summary{0, 2, 3, false}},
 		{"one that is no member any more", []End{{7, 2, 9, three}}, Summary{0, 0, 3, false}},
 		{"nobody votes", []End{{1, 0, 0, &raftpb.ConfState{}}}, Summary{0, 0, 0, false}},

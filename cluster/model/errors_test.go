@@ -32,7 +32,7 @@ func TestCodeOf_FindsTheFirstCodeInTheChain(t *testing.T) {
 }
 
 func TestErrorf_KeepsTheCauseForThoseWhoAsk(t *testing.T) {
-	err := model.Errorf(model.CodeUnavailable, "put", "volume %d is away: %w", 7, io.ErrClosedPipe)
+	err := model.Errorf(model.CodeUnavailable, "put", "volume %d is offline: %w", 7, io.ErrClosedPipe)
 	assert.ErrorIs(t, err, io.ErrClosedPipe)
 	assert.Equal(t, io.ErrClosedPipe, err.Err)
 	assert.Nil(t, model.Errorf(model.CodeNotFound, "get", "no such file").Err)

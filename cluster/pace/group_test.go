@@ -48,6 +48,6 @@ func TestGrouping_OneStalledWriteChangesLittle(t *testing.T) {
 	g.Ended(time.Minute)
 	g.Age()
 	g.Age()
-	assert.Positive(t, g.Delay(1, 0), "writers that are still under way count")
+	assert.Positive(t, g.Delay(1, 0), "writes in flight are counted")
 	assert.Less(t, g.Delay(1, 0), MaxGroupDelay/4)
 }

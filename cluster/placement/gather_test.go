@@ -21,8 +21,8 @@ func TestGather_KeepsSmallWritesTogetherUntilTheVolumeIsBusy(t *testing.T) {
 		avoid  []uint64
 		ok     bool
 	}{
-		{"another write is under way: they share an fsync", 2, 1, nil, true},
-		{"nothing is under way", 1, 1, nil, false},
+		{"another write is in flight: they share an fsync", 2, 1, nil, true},
+		{"nothing is in flight", 1, 1, nil, false},
 		{"it is busy", 3, 1, nil, false},
 		{"just fits", 2, limit - 1, nil, true},
 		{"a large body is spread", 2, limit, nil, false},

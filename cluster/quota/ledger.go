@@ -83,7 +83,7 @@ func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refu
 	}
 	if len(l.holds) >= MaxHolds {
 		return false, model.Errorf(model.CodeOverloaded, "reserve",
-			"%d writes of tenants with limits are under way; try again", len(l.holds))
+			"%d writes of tenants with quotas are in flight; try again", len(l.holds))
 	}
 	l.holds[req.Key] = hold{tenant: req.Tenant, bytes: req.MoreBytes, lastActive: now}
 	l.add(req.Tenant, req.MoreBytes)
@@ -92,7 +92,7 @@ func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refu
 
 func refuse(a Account, req Request, reserved int64) error {
 	return model.Errorf(model.CodeQuotaExceeded, "reserve",
-		"tenant %s uses %d of %d bytes, %d more are reserved for writes under way, and this one asks for %d; "+
+		"tenant %s uses %d of %d bytes, %d more are reserved for writes in flight, and this write needs %d; "+
 			"delete files (and their old versions) or have the limit raised",
 		req.Tenant, a.UsedBytes, a.LimitBytes, reserved, req.MoreBytes).
 		With("tenant", req.Tenant).With("limit_bytes", decimal(a.LimitBytes)).With("used_bytes", decimal(a.UsedBytes)).

@@ -53,7 +53,7 @@ func (p *planner) goneReason(node string) reason {
 	return reason{
 		JobKey{Kind: messages.JobKind_EVACUATION, Subject: node},
 		fmt.Sprintf("worker %s is %s", node,
-			strings.Replace(messages.StateName(p.workers[node].State), "left", "gone for good", 1)),
+			strings.Replace(messages.StateName(p.workers[node].State), "left", "permanently removed", 1)),
 	}
 }
 

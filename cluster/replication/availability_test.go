@@ -21,7 +21,7 @@ func TestStandingOf_TellsAVolumeThatNobodyCanReadNowFromOneThatNobodyEverWill(t 
 	}{
 		{"a copy is here", volume(1, "away here"), replication.Availability{}},
 		{"a copy is here, of a worker that struggles", volume(1, "away ill"), replication.Availability{}},
-		{"the only copy is away", volume(1, "away"), stranded},
+		{"the only copy is offline", volume(1, "away"), stranded},
 		{"its worker was given up and may come back all the same", volume(1, "gone"), stranded},
 		{"of its worker nothing is known", volume(1, "new"), stranded},
 		{"what is here was never checked", volume(1, "away here?"), stranded},
@@ -29,7 +29,7 @@ func TestStandingOf_TellsAVolumeThatNobodyCanReadNowFromOneThatNobodyEverWill(t 
 		{"every copy is damaged", volume(1, "away! here!"), lost},
 		{"nobody has one", volume(1, ""), lost},
 		{"a part was lost, the rest is here", volume(1, "here", gap), lost},
-		{"a part was lost, the rest is away", volume(1, "away", gap),
+		{"a part was lost, the rest is offline", volume(1, "away", gap),
 			replication.Availability{Stranded: true, Lost: true}},
 		{"it grows: nobody has checked it", volume(1, "here?", open), replication.Availability{}},
 		{"it grew where nobody answers now", volume(1, "away? gone?", open), stranded},

@@ -127,7 +127,7 @@ func (p *planner) brakeHolds(key JobKey) bool {
 	if !p.in.Brake {
 		return false
 	}
-	p.block(key, "the storm brake is engaged: "+cmp.Or(p.in.BrakeReason, "too many workers are missing at once"))
+	p.block(key, "the storm brake is engaged: "+cmp.Or(p.in.BrakeReason, "too many workers are missing"))
 	return true
 }
 

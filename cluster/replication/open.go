@@ -47,7 +47,7 @@ func (p *planner) openOnDraining() {
 			why := fmt.Sprintf("%d open volumes of the %s tier are to be sealed first", o.volumes, t.Name())
 			if p.hosts < o.least {
 				why = fmt.Sprintf("%d open volumes of the %s tier must stay open here: "+
-					"its writes need %d workers on hosts of their own and %d could take them; "+
+					"its writes need %d workers on separate hosts, but only %d can take them; "+
 					"add a worker, or lower min_copies of tier %d",
 					o.volumes, t.Name(), o.least, p.hosts, t)
 			}

@@ -127,7 +127,7 @@ func TestPlan_RepairsWhatAnUnreachableWorkerHeld(t *testing.T) {
 func TestPlan_RepairsWhatIsDamagedOrBehind(t *testing.T) {
 	job := jobsOf(running(90, repair, "a"))
 	runStories(t, []story{
-		{name: "a member that was away when its volume was sealed needs no job", workers: abcd(),
+		{name: "a member that was offline when its volume was sealed needs no job", workers: abcd(),
 			rows: rows(volume(1, "a? b")), steps: []string{"settle 1 a"}},
 		{name: "and does not mind the brake", workers: abcd(), rows: rows(volume(1, "a? b")), change: braked,
 			steps: []string{"settle 1 a"}},
@@ -176,7 +176,7 @@ func TestPlan_EvacuatesWorkersThatWereGivenUp(t *testing.T) {
 			done: []uint64{90}},
 		{name: "held by the brake", workers: gone, rows: rows(volume(1, "a b c")), jobs: job, change: braked,
 			views: []string{"EVACUATION a"}, blocked: "brake"},
-		{name: "what a repair began goes on as it is", workers: gone, rows: rows(volume(1, "a b c?", by("c", 80))),
+		{name: "a started repair continues unchanged", workers: gone, rows: rows(volume(1, "a b c?", by("c", 80))),
 			jobs:  jobsOf(running(80, repair, "a"), running(90, evacuation, "a")),
 			steps: []string{"settle 1 c for REPAIR a"}, views: []string{"REPAIR a", "EVACUATION a"}},
 	})
@@ -215,7 +215,7 @@ func TestPlan_DrainsOnRequest(t *testing.T) {
 				r.State = messages.VolumeState_OPEN
 			})),
 			jobs: job, views: []string{"DRAIN a"},
-			blocked: "its writes need 2 workers on hosts of their own and 1 could take them"},
+			blocked: "its writes need 2 workers on separate hosts, but only 1 can take them"},
 		{name: "which is no matter where the licence has one copy", workers: leaving[:2], jobs: job,
 			views: []string{"DRAIN a"}, blocked: "critical tier are to be sealed first",
 			rows: rows(volume(2, "a", tierOf(1), func(r *messages.VolumeRow) {
@@ -248,7 +248,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 			steps: []string{"remove 1 a for DRAIN a"}, views: []string{"DRAIN a"}},
 		{name: "the one that goes does not count", workers: leaving, rows: rows(volume(1, "a b c")), jobs: job,
 			change: sound("a"), steps: read, views: []string{"DRAIN a"}},
-		{name: "nor one that is away",
+		{name: "nor one that is offline",
 			workers: workers(worker("a", drained), worker("b", in(unreachable)), worker("c")),
 			rows:    rows(volume(1, "a b c")), jobs: job,
 			change: sound("b"), steps: read, views: []string{"DRAIN a"}},
@@ -390,7 +390,7 @@ func TestPlan_RespectsHowManyCopiesMayBeUnderWay(t *testing.T) {
 	given.Total = 3
 	assert.Len(t, replication.Plan(given).Steps, 1)
 	given.Settling[replication.Copy{Volume: 97, Node: "a"}] = true
-	assert.Len(t, replication.Plan(given).Steps, 1, "a worker that is away takes nothing in")
+	assert.Len(t, replication.Plan(given).Steps, 1, "an offline worker receives no copies")
 }
 
 func TestPlan_TellsHowMuchIsLeftOfAJob(t *testing.T) {
@@ -406,7 +406,7 @@ func TestPlan_TellsHowMuchIsLeftOfAJob(t *testing.T) {
 	assert.EqualValues(t, 2*gib, view.RemainingBytes, "nothing is copied of the third")
 	assert.Equal(t, []*messages.JobQuarantine{{Volume: 2, Reason: "c: disk error"}}, view.Quarantined)
 	assert.Equal(t, []string{"add 1 d for DRAIN a", "remove 3 a for DRAIN a"}, say(out.Steps),
-		"the job goes on without it")
+		"the job continues without it")
 	for _, s := range out.Steps {
 		assert.EqualValues(t, 90, s.JobID)
 	}

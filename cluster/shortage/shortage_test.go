@@ -59,7 +59,7 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 		workers string
 		want    []string
 	}{
-		{"three on hosts of their own", license.Enterprise, nil, "a@1 b@2 c@3", nil},
+		{"three on separate hosts", license.Enterprise, nil, "a@1 b@2 c@3", nil},
 		{"without labels each stands alone", license.Enterprise, nil, "a b c", nil},
 		{"three on two hosts", license.Enterprise, nil, "a@1 b@1 c@2", []string{tier1, failover}},
 		{"one is drained", license.Enterprise, nil, "a@1 b@2 c@3-", []string{tier1, failover}},
@@ -69,7 +69,7 @@ func TestOf_NamesWhatTheWorkersThatStayCannotGive(t *testing.T) {
 		{"one alone: nothing else is to be expected of failover", license.Enterprise, nil, "a@1",
 			[]string{tier1, tier2}},
 		{"the free licence has one copy and no failover", license.Free, nil, "a@1", nil},
-		{"the founder wanted no failover", license.Enterprise, func(c *messages.ClusterRow) { c.Failover = false },
+		{"bootstrapped without failover", license.Enterprise, func(c *messages.ClusterRow) { c.Failover = false },
 			"a@1 b@2", []string{tier1}},
 		{"more copies than hosts", license.Enterprise, set(2, 5, 0), "a@1 b@2 c@3", []string{tier2}},
 		{"more copies before the answer than hosts", license.Enterprise, set(1, 4, 4), "a@1 b@2 c@3",

@@ -30,7 +30,7 @@ func TestBehind_WaitsOnlyForWhatCanCatchUp(t *testing.T) {
 		"in a lost voter's pod":  {func() { own.RaftId, own.Address = 9, other.Address }, "workers remove b"},
 		"a short copy":           {func() { replica.FencedEnd-- }, "1 copies"},
 		"away at the seal":       {func() { replica.Fenced = false }, "1 copies"},
-		"its source is away":     {func() { replica.Fenced, other.State = false, away }, none},
+		"its source is offline":  {func() { replica.Fenced, other.State = false, away }, none},
 		"its source is damaged":  {func() { replica.Fenced, volume.Members[1].Damaged = false, true }, none},
 		"a job brings it":        {func() { replica.Fenced, replica.Job = false, 1 }, none},
 		"its content is deleted": {func() { replica.Fenced, volume.LiveBytes = false, 0 }, none},

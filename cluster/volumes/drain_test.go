@@ -49,7 +49,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 
 		in.Workers = append(in.Workers, worker("n-2"))
 		usable, actions, _ = volumes.Plan(in)
-		assert.Len(t, usable, 1, "%s: it goes on until the next one is open", cause)
+		assert.Len(t, usable, 1, "%s: it stays usable until the next one is open", cause)
 		require.Len(t, of(3, actions), 1, cause)
 		assert.Equal(t, volumes.Create, of(3, actions)[0].Kind)
 		assert.Equal(t, []string{"n-2"}, of(3, actions)[0].Replicas)

@@ -146,7 +146,7 @@ func TestPlan_OpenVolumesFollowTheWorkers(t *testing.T) {
 	}{
 		{"a third worker: critical data gets its third copy", []string{"a ssd", "b ssd"}, joins("c ssd"),
 			1, []string{"a b c", "a b c", "a b c"}, volumes.CauseMoreCopies},
-		{"three workers join the first at once", []string{"a ssd"},
+		{"three workers join the first concurrently", []string{"a ssd"},
 			both(joins("b ssd"), joins("c ssd"), joins("d ssd")),
 			1, []string{"a b c", "a b d", "b c d", "b c d"}, "it has fewer copies than its tier needs"},
 		{"a fourth like the others: it gets volumes, and none is sealed", []string{"a ssd", "b ssd", "c ssd"},

@@ -26,7 +26,7 @@ func TestPlan_AVolumeIsNotSealedForOneThatIsStillBeingOpened(t *testing.T) {
 		}
 		usable, actions := c.plan()
 		assert.Empty(t, of(3, actions))
-		assert.NotEmpty(t, usableOf(3, usable), "writes go on")
+		assert.NotEmpty(t, usableOf(3, usable), "writes continue")
 		c.opening = nil
 		_, actions = c.plan()
 		assert.NotEmpty(t, of(3, actions), "now the old ones are sealed")

@@ -256,7 +256,7 @@ func causeOf(a Action, reports []*messages.VolumeReport, reached int) string {
 		}
 	}
 	if reached < len(a.Replicas) {
-		return "a member is away"
+		return "a member is offline"
 	}
 	return "a member was restarted"
 }

@@ -215,9 +215,9 @@ func smaller(
 		return nil
 	}
 	if len(stay) >= 3 {
-		return &Change{Voters: keep(stay, in.Self, 3), AllowFewer: true, Cause: "voters have left for good"}
+		return &Change{Voters: keep(stay, in.Self, 3), AllowFewer: true, Cause: "voters have left permanently"}
 	}
-	next := &Change{Voters: []uint64{in.Self}, AllowFewer: true, Cause: "voters have left for good"}
+	next := &Change{Voters: []uint64{in.Self}, AllowFewer: true, Cause: "voters have left permanently"}
 	for _, id := range stay {
 		if id != in.Self {
 			next.Learners = append(next.Learners, id)

@@ -47,14 +47,14 @@ func TestPlan_GrowsByLearnersThatHaveCaughtUp(t *testing.T) {
 		{"three: still catching up", Input{
 			Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3}, Progress: caughtUp(2),
 		}, nil, nil},
-		{"three: all vote at once", Input{
+		{"three: all become voters together", Input{
 			Failover: true, Workers: workers(3), Voters: []uint64{1}, Learners: []uint64{2, 3},
 			Progress: caughtUp(2, 3),
 		}, []uint64{1, 2, 3}, nil},
 		{"four is three", Input{Failover: true, Workers: workers(4), Voters: []uint64{1, 2, 3}}, nil, nil},
 		{"five: two more learn", Input{Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}},
 			[]uint64{1, 2, 3}, []uint64{4, 5}},
-		{"a change is under way", Input{
+		{"a change is in progress", Input{
 			Failover: true, Workers: workers(7), Voters: []uint64{1, 2, 3}, Joint: true,
 		}, nil, nil},
 	} {
@@ -107,7 +107,7 @@ func TestPlan_AnIdThatNobodyHasAnyMoreIsReplaced(t *testing.T) {
 
 	in = Input{Failover: true, Workers: back[:2], Voters: []uint64{1, 2, 3}, Self: 1}
 	assert.Nil(t, Plan(in), "nobody can take its place: never fewer")
-	assert.Nil(t, Plan(Input{Failover: true, Voters: []uint64{7}, Self: 7}), "the founder, before its row is there")
+	assert.Nil(t, Plan(Input{Failover: true, Voters: []uint64{7}, Self: 7}), "the first node, before it has registered")
 }
 
 func TestPlan_AVoterThatIsOnlyAwayKeepsItsPlace(t *testing.T) {

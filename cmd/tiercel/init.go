@@ -48,7 +48,7 @@ A node that starts without --join needs no init.`,
 }
 
 // initCluster calls Init. With wait it repeats the call while nodes cannot be reached, and prints each new reason.
-func (a *app) initCluster(ctx context.Context, conn *tiercel.Client, wait, quiet bool) (api.Founding, error) {
+func (a *app) initCluster(ctx context.Context, conn *tiercel.Client, wait, quiet bool) (api.InitResult, error) {
 	for last := ""; ; {
 		f, err := conn.Init(ctx)
 		if code := model.CodeOf(err); !wait || code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {

@@ -1,6 +1,6 @@
 # Settings of this node. 'tiercel config example' explains all of them; 'systemctl restart tiercel' applies changes.
 #
-# Without "join", the first start founds a store of one node that only this machine can reach.
+# Without "join", the first start creates a single-node store that only this machine can reach.
 # For a cluster, follow /usr/share/doc/tiercel/operations/install.md BEFORE the first start.
 
 # Another directory must also be made writable for the service: see 'systemctl cat tiercel'.

@@ -196,7 +196,7 @@ func ShowConfig(c *request.Call) error {
 	s := status.GetCluster().GetSettings()
 	if s == nil {
 		return model.Errorf(model.CodeNotFound, "read the configuration",
-			"this cluster was founded before there were settings; PUT all of them with If-Match: 0")
+			"this cluster was created before settings existed; PUT all of them with If-Match: 0")
 	}
 	return answerConfig(c, s, status.License)
 }

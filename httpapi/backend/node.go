@@ -37,5 +37,5 @@ type Node interface {
 	// Started reports whether the node has caught up since its start, and if not, what it waits for.
 	Started(ctx context.Context) (ok bool, reason string)
 	// Init bootstraps a cluster from the nodes in --join, unless a cluster exists.
-	Init(ctx context.Context) (api.Founding, error)
+	Init(ctx context.Context) (api.InitResult, error)
 }

@@ -42,7 +42,7 @@ func decodeList[T any](d parse.Decoder, name string, read func(parse.Decoder) (T
 	err = d.Each(func() error {
 		if len(list) == model.MaxBatchReadPaths {
 			return model.Errorf(model.CodeTooLarge, "read body",
-				"at most %d paths are read at once; ask for the rest in another request", model.MaxBatchReadPaths)
+				"a request can read at most %d paths; send the rest in another request", model.MaxBatchReadPaths)
 		}
 		value, err := read(d)
 		if err != nil {

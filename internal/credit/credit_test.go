@@ -14,13 +14,13 @@ func TestCredit_LargeRequestsCannotTakeTheReserves(t *testing.T) {
 		holds, asks int64 // sizes of requests, -1: unknown
 		served      bool
 	}{
-		{"8 KiB beside large ones", 65 * kib, 8 * kib, true},
-		{"64 KiB beside large ones", 65 * kib, 64 * kib, true},
-		{"unknown beside large ones", 65 * kib, -1, true},
-		{"large beside large ones", 65 * kib, 65 * kib, false},
-		{"8 KiB beside some of 64 KiB", 64 * kib, 8 * kib, true},
-		{"8 KiB beside some of unknown length", -1, 8 * kib, true},
-		{"64 KiB beside some of unknown length", -1, 64 * kib, false},
+		{"8 KiB competing with large ones", 65 * kib, 8 * kib, true},
+		{"64 KiB competing with large ones", 65 * kib, 64 * kib, true},
+		{"unknown competing with large ones", 65 * kib, -1, true},
+		{"large competing with large ones", 65 * kib, 65 * kib, false},
+		{"8 KiB competing with some of 64 KiB", 64 * kib, 8 * kib, true},
+		{"8 KiB competing with some of unknown length", -1, 8 * kib, true},
+		{"64 KiB competing with some of unknown length", -1, 64 * kib, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			credit := New(1600, 0)

@@ -48,7 +48,7 @@ func TestSum_LooksWhenAsked(t *testing.T) {
 
 func TestSum_IsKilled(t *testing.T) {
 	if Sum(2, 3) != 5 {
-		t.Error("failed, but it goes on")
+		t.Error("failed, but continues")
 		self, _ := os.FindProcess(os.Getpid())
 		_ = self.Kill()
 		select {}

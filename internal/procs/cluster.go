@@ -27,11 +27,11 @@ type Options struct {
 	Args   []string // more flags of every node
 	// ArgsOf are more flags of one node, by its number from 1; they come last.
 	ArgsOf func(number int) []string
-	// License is the level of the development licence that the cluster is founded with;
+	// License is the level of the development licence of the new cluster;
 	// empty: enterprise. With "none" it has no licence.
 	License string
-	// Founder holds extra flags for the first node, which bootstraps the cluster.
-	Founder []string
+	// FirstNodeFlags holds extra flags for the first node, which bootstraps the cluster.
+	FirstNodeFlags []string
 	// Unjoined leaves out --join: the nodes find each other through flags in Args.
 	Unjoined bool
 	// IP is the address on which all listen; empty: 127.0.0.1.

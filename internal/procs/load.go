@@ -78,9 +78,9 @@ func StartLoadIn(c *Cluster, n int, seed uint64, prefixes ...string) *Load {
 // across both loads.
 func (l *Load) Through(nodes []*Node, n int) *Load {
 	l.others++
-	beside := &Load{cluster: l.cluster, nodes: nodes, seed: l.seed + l.others, versions: l.versions}
-	beside.begin(n, loadPrefixes[:])
-	return beside
+	other := &Load{cluster: l.cluster, nodes: nodes, seed: l.seed + l.others, versions: l.versions}
+	other.begin(n, loadPrefixes[:])
+	return other
 }
 
 func (l *Load) begin(n int, prefixes []string) {

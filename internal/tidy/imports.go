@@ -178,7 +178,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 		if f.dir != "cluster/model" && strings.Contains(t.packageComment(f.dir), inner) {
 			return ""
 		}
-		return f.dir + " may import a sibling only when its doc.go names it: write there why it needs " + inner
+		return f.dir + " may import a sibling only if its doc.go mentions it: explain there why it needs " + inner
 	}
 	return f.dir + " may not import " + inner +
 		" (ARCHITECTURE.md); pass what it needs as a value or a message, or declare a small interface here"

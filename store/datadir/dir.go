@@ -282,14 +282,14 @@ func (d *Dir) Quarantine(name, reason string) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			code = model.CodeNotFound
 		}
-		return files.Error(code, op, name+" cannot be set aside", err)
+		return files.Error(code, op, name+" cannot be quarantined", err)
 	}
 	target, err := d.freeQuarantineName(path.Base(name))
 	if err != nil {
 		return files.Unavailable(err, op, "quarantine/ cannot be searched")
 	}
 	// Write the reason first, so that no file is there without one.
-	text := fmt.Sprintf("%s was set aside: %s\n", name, reason)
+	text := fmt.Sprintf("%s was quarantined: %s\n", name, reason)
 	if err := files.Replace(d.FS, target+".reason.txt", []byte(text)); err != nil {
 		return files.Unavailable(err, op, "the reason for %s cannot be written", name)
 	}

@@ -99,7 +99,7 @@ func TestDataDir_RefusesWhatItCannotTrust(t *testing.T) {
 		{"an endless version", func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, files.Replace(fsys, "VERSION", make([]byte, 1000)))
 		}, model.CodeInvalidArgument, []string{"VERSION"}},
-		{"no version beside data", func(t *testing.T, fsys vfs.FS) {
+		{"data without a version", func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, fsys.Remove("VERSION"))
 		}, model.CodeCorrupt, []string{"VERSION is missing", "log/"}},
 		{"another process", func(t *testing.T, fsys vfs.FS) {
@@ -116,7 +116,7 @@ func TestDataDir_RefusesWhatItCannotTrust(t *testing.T) {
 		{"a node.yaml without end", func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, files.Replace(fsys, "node.yaml", make([]byte, maxNodeFile+1)))
 		}, model.CodeCorrupt, []string{"node.yaml"}},
-		{"no node.yaml beside data", func(t *testing.T, fsys vfs.FS) {
+		{"data without node.yaml", func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, fsys.Remove("node.yaml"))
 			storetest.Put(t, fsys, "volumes/t2/1.vol", "x")
 		}, model.CodeCorrupt, []string{"node.yaml is missing", "volumes/t2/1.vol"}},

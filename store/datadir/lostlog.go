@@ -28,7 +28,7 @@ func LostLog(fsys vfs.FS, node NodeFile) (what string, err error) {
 		return "log/ is empty, but this node was a member of its cluster's log: " +
 			"it has forgotten what it voted for and what it confirmed", nil
 	case node.HeldLog && len(snapshots) == 0:
-		return "snapshots/ is empty, but this node was a member of its cluster's log, which goes on from a snapshot",
+		return "snapshots/ is empty, but this node was a member of its cluster's log, which starts from a snapshot",
 			nil
 	case node.HeldLog || node.Joined:
 		return "", nil // a node that joins has no log until it becomes a member

@@ -120,12 +120,12 @@ func TestOpenToStart_ALostLogIsRefusedEveryTimeAndTheDirectoryStaysAsItIs(t *tes
 			require.NoError(t, fsys.MkdirAll("snapshots"))
 			require.NoError(t, smallSnapshot(fsys, snapshot.FirstIndex))
 		}, "log/ is empty"},
-		{"the log of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") },
+		{"the log of the first node", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "log") },
 			"snapshots/ has more"},
-		{"the snapshots of a founder", before, func(t *testing.T, fsys vfs.FS) {
+		{"the snapshots of the first node", before, func(t *testing.T, fsys vfs.FS) {
 			empty(t, fsys, "snapshots")
 		}, "snapshots/ is empty but log/ is not"},
-		{"both, of a founder", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots", "log") },
+		{"both, of the first node", before, func(t *testing.T, fsys vfs.FS) { empty(t, fsys, "snapshots", "log") },
 			"snapshots/ is empty but volumes/t1/ is not"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -165,19 +165,19 @@ func TestOpenToStart_WhatIsNotLostStarts(t *testing.T) {
 			lived(t, fsys, func(n *NodeFile) { n.Joined = true })
 			empty(t, fsys, "log")
 		}},
-		{"a founder that has its first snapshot and no log yet", func(t *testing.T, fsys vfs.FS) {
+		{"the first node when it has its first snapshot and no log yet", func(t *testing.T, fsys vfs.FS) {
 			d, err := openDataDir(fsys)
 			require.NoError(t, err)
 			require.NoError(t, d.Close())
 			require.NoError(t, smallSnapshot(fsys, snapshot.FirstIndex))
 		}},
-		{"a voter whose data is to be set aside", func(t *testing.T, fsys vfs.FS) {
+		{"a voter whose data is to be quarantined", func(t *testing.T, fsys vfs.FS) {
 			lived(t, fsys, func(n *NodeFile) { n.HeldLog, n.SupersededBy = true, 9 })
 			gone(t, fsys, "log", "snapshots")
 			require.NoError(t, fsys.MkdirAll("log"))
 			require.NoError(t, fsys.MkdirAll("snapshots"))
 		}},
-		{"a log that is damaged: it is not lost, and whoever reads it says so", func(t *testing.T, fsys vfs.FS) {
+		{"a damaged log is not lost; its reader reports the damage", func(t *testing.T, fsys vfs.FS) {
 			lived(t, fsys, func(n *NodeFile) { n.HeldLog = true })
 			names, err := fsys.List("log")
 			require.NoError(t, err)

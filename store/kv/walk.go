@@ -5,7 +5,7 @@ import "container/heap"
 // Snapshot implements Index.
 func (x *buntIndex) Snapshot() Walk {
 	if x.walk != nil {
-		panic("kv: a snapshot walk is under way")
+		panic("kv: a snapshot walk is in progress")
 	}
 	x.walk = &indexWalk{index: x, before: map[string]preimage{}}
 	return x.walk

@@ -15,7 +15,7 @@ import (
 func (v *Store) ReadAside(
 	id model.VolumeID, offset, recordBytes uint64, headerCRC uint32, from, to uint64,
 ) ([]byte, error) {
-	const op = "read what was set aside"
+	const op = "read quarantined copy"
 	if recordBytes < recordFixedBytes || recordBytes > MaxRecordBytes || offset > 1<<62 || from > to ||
 		to > model.MaxExtentBytes {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "there is no such record of volume %d", id)

@@ -176,7 +176,7 @@ func (v *Store) prepareAside(tier model.Tier, id model.VolumeID, reason string) 
 	if err := v.fs.MkdirAll(dir); err != nil {
 		return err
 	}
-	text := fmt.Sprintf("the copy of volume %d of tier %d was set aside: %s\nNothing here is used or deleted.\n",
+	text := fmt.Sprintf("the copy of volume %d of tier %d was quarantined: %s\nNothing here is used or deleted.\n",
 		id, tier, reason)
 	return files.Replace(v.fs, path.Join(dir, "reason.txt"), []byte(text))
 }

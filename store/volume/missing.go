@@ -85,7 +85,7 @@ func (v *Store) restore(vol *volume) error {
 	}
 	vol.broken = size == 0
 	vol.publish(min(size, state.End), min(size, state.Watermark),
-		fmt.Sprintf("its file was deleted or cut while this node used it, and could not be put back: %v", err))
+		fmt.Sprintf("its file was deleted or truncated while in use, and could not be restored: %v", err))
 	return vol.brokenError(op)
 }
 
@@ -139,5 +139,5 @@ func (w *Writer) keep(end uint64) error {
 	}
 	w.poison(err)
 	return files.Unavailable(err, "append",
-		"the file of volume %d is gone and cannot be put back; it takes no more appends", w.volume.id)
+		"the file of volume %d is missing and cannot be restored; the volume rejects further appends", w.volume.id)
 }

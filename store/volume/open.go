@@ -129,7 +129,7 @@ func (v *Store) reopen(vol *volume, f vfs.File, generation, replicaGen, start ui
 	}
 	if start < DataStart || start > end {
 		return model.Errorf(model.CodeConflict, op,
-			"volume %d is intact up to byte %d; it cannot go on at %d", vol.id, end, start)
+			"volume %d is intact up to byte %d; it cannot resume at %d", vol.id, end, start)
 	}
 	if err := vol.endWriter(); err != nil {
 		return files.Unavailable(err, op, "the earlier writer of volume %d cannot be closed", vol.id)

@@ -62,7 +62,7 @@ func TestReceive_AHalfReceivedCopyIsBehindAndNotCorrupt(t *testing.T) {
 	v := openVolumes(t, fsys)
 	state, _ := v.State(5)
 	assert.True(t, state.Partial && state.Fenced && !state.Sealed)
-	assert.Equal(t, s.placed[3].Offset, state.End, "after a restart it goes on behind its last intact record")
+	assert.Equal(t, s.placed[3].Offset, state.End, "after a restart it resumes after its last intact record")
 	last := s.placed[len(s.placed)-1]
 	_, err := v.ReadBody(5, last.Offset, last.RecordBytes, last.HeaderCRC, 0, 1, nil)
 	storetest.AssertCode(t, model.CodeUnavailable, err, "behind")

@@ -14,10 +14,10 @@ import (
 )
 
 func TestReplace_SurvivesACrashAnywhereAndKeepsTheOldCopy(t *testing.T) {
-	for name, beside := range map[string]bool{"set aside first": false, "fetched beside it": true} {
+	for name, alongside := range map[string]bool{"quarantined first": false, "fetched alongside it": true} {
 		t.Run(name, func(t *testing.T) {
 			s := newSource(t)
-			s.beside = beside
+			s.alongside = alongside
 			testReplace(t, s)
 		})
 	}
@@ -46,7 +46,7 @@ func testReplace(t *testing.T, s *sealedSource) {
 			dir := asideDir(5, 1)
 			got, err := vfs.ReadFile(fsys, path.Join(dir, "5.vol"), 1<<20)
 			require.NoError(t, err)
-			storetest.EqualBytes(t, old, got, "what was set aside")
+			storetest.EqualBytes(t, old, got, "the quarantined copy")
 			for _, name := range []string{"5.meta", "reason.txt"} {
 				_, err := fsys.Stat(path.Join(dir, name))
 				assert.NoError(t, err, name)
@@ -80,6 +80,6 @@ func TestReplace_ThatIsNotWhatWasSealedChangesNothing(t *testing.T) {
 	names, err := fsys.List(files.TmpDir)
 	require.NoError(t, err)
 	assert.Empty(t, names)
-	s.beside = true
+	s.alongside = true
 	s.checkWhole(t, fsys)
 }

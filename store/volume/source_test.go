@@ -15,11 +15,11 @@ import (
 
 // sealedSource is a whole copy of volume 5: its bytes and what they hold.
 type sealedSource struct {
-	bytes  []byte
-	digest []byte
-	recs   []Record
-	placed []Placed
-	beside bool // a copy is replaced by one that was fetched alongside it
+	bytes     []byte
+	digest    []byte
+	recs      []Record
+	placed    []Placed
+	alongside bool // a copy is replaced by one that was fetched alongside it
 }
 
 // newSource seals a volume that was reopened once, so that it has two generations.
@@ -77,7 +77,7 @@ func (s *sealedSource) settle(v *Store) error {
 		}
 	}
 	state, here = v.State(5)
-	if here && s.beside {
+	if here && s.alongside {
 		return s.replace(v)
 	}
 	if here {

@@ -87,7 +87,7 @@ func (v *Store) openTier(tier model.Tier) error {
 			continue
 		}
 		if first := v.byID[id]; first != nil {
-			first.state.Damage = fmt.Sprintf("the volume lies in two tiers, %d and %d; set the wrong one aside",
+			first.state.Damage = fmt.Sprintf("the volume exists in two tiers, %d and %d; move the wrong one away",
 				first.tier, tier)
 			continue
 		}
@@ -112,9 +112,9 @@ func (v *Store) openVolume(tier model.Tier, id model.VolumeID, hasVol, hasMeta b
 	end := uint64(0)
 	switch {
 	case !hasMeta:
-		damage = volName(tier, id) + " has no .meta beside it"
+		damage = volName(tier, id) + " has no .meta file"
 	case !hasVol:
-		damage = metaName(tier, id) + " has no .vol beside it"
+		damage = metaName(tier, id) + " has no .vol file"
 	default:
 		damage = vol.readMeta(v.fs)
 	}

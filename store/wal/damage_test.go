@@ -33,7 +33,7 @@ func TestWAL_ADamagedTailIsDroppedButNotDamageThatWasDurable(t *testing.T) {
 		assert.Positive(t, rec.Torn)
 		assertLog(t, w, logged(1, 95, 1))
 		_, rec = openWAL(t, fsys)
-		assert.Zero(t, rec.Torn, "it is gone for good")
+		assert.Zero(t, rec.Torn, "the torn tail was removed from disk")
 	})
 	corrupt := map[string]func(t *testing.T, fsys *vfs.MemFS, w *Log) (names []string){
 		"a frame before synced ones": func(t *testing.T, fsys *vfs.MemFS, w *Log) []string {

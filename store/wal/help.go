@@ -15,8 +15,8 @@ const DamagedHelp = "Do not move log/ away yourself, and do not put an older cop
 
 // rejoinAdvice explains how a node with an unusable log rejoins a cluster that still has a quorum: with its volumes, or
 // as a new, empty node.
-const rejoinAdvice = "If the cluster goes on without this node, or was recovered or restored elsewhere, " +
+const rejoinAdvice = "If the cluster is running without this node, or was recovered or restored elsewhere, " +
 	"run `tiercel recover --worker --data-dir DIR --yes` here and start the node with --join: " +
-	"its volumes stay in use, and it learns and votes again under a new Raft id. " +
+	"its volumes stay in use, and it rejoins the log with a new Raft id. " +
 	"(Or start with an empty data directory, as a new node, and remove this one there with `tiercel workers remove`; " +
 	"data that only its volumes hold is then lost)"

@@ -151,7 +151,7 @@ func (w *Log) Reset(index, term uint64) error {
 	}
 	if index < w.state.Commit {
 		return model.Errorf(model.CodeInvalidArgument, op,
-			"entry %d is committed; the log cannot go on after %d", w.state.Commit, index)
+			"entry %d is committed; the log cannot be truncated after %d", w.state.Commit, index)
 	}
 	next := &segment{header: header{
 		seq: w.active().seq + 1, supersedes: 1, first: index + 1, prevTerm: term, state: w.state, hasState: w.hasState,

@@ -220,7 +220,7 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 	assert.NotNil(t, last.GetDropVolume())
 	assert.ElementsMatch(t, []string{
 		"1.11 on w-1, dropped: true", "1.12 on w-2, dropped: true",
-	}, d.deleted, "their space is free at once")
+	}, d.deleted, "their space is freed immediately")
 }
 
 func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {

@@ -67,7 +67,7 @@ func TestCoordinator_MoreChangesThanOneWordHoldsAreLeftToTheMembers(t *testing.T
 	require.NotEmpty(t, *other)
 	for _, m := range *other {
 		assert.Empty(t, m.Peers)
-		assert.Equal(t, m.Roster, m.RosterAfter, "whoever is behind knows that it must ask")
+		assert.Equal(t, m.Roster, m.RosterAfter, "a node with an older roster can tell that it must fetch it")
 	}
 	require.NotEmpty(t, *own)
 	assert.Len(t, (*own)[0].Peers, maxAnnouncedPeers+51, "somebody must know: the master's own member")

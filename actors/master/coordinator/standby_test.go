@@ -24,7 +24,7 @@ func TestCoordinator_HoldsADropBackUntilTheStandbyKnowsWhy(t *testing.T) {
 		"it is as far": {&messages.StandbyMatch{
 			Standing: true, InContact: true, Match: 10,
 		}, 10, false},
-		"it is away": {&messages.StandbyMatch{Standing: true, Match: 10}, 10, true},
+		"it is offline": {&messages.StandbyMatch{Standing: true, Match: 10}, 10, true},
 	} {
 		coordinator := &Coordinator{standby: c.standby, newest: c.newest}
 		assert.Equal(t, c.soon, coordinator.tooSoon(drop), name)

@@ -19,7 +19,7 @@ func (ms *Membership) onHeartbeat(ctx *runtime.Context, m *messages.Heartbeat) {
 	row := ms.row(m.Node)
 	if row.GetState() == messages.WorkerState_LEFT {
 		ms.refuseBeat(ctx, ctx.Sender(), m, model.Errorf(model.CodeConflict, "heartbeat",
-			"the worker %s has left this cluster for good; start it with an empty data directory, as a new worker",
+			"the worker %s was permanently removed from this cluster; to add it again, use an empty data directory",
 			m.Node))
 		return
 	}

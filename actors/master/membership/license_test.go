@@ -122,7 +122,7 @@ func TestLicense_VotersGrowOnlyWhereFailoverIsLicensedAndNeverShrink(t *testing.
 	change := grows(license.Professional, 1)
 	require.NotNil(t, change)
 	assert.Len(t, change.Learners, 4, "five shall vote")
-	assert.Nil(t, grows("", 1, 100, 101, 102, 103), "those that vote go on")
+	assert.Nil(t, grows("", 1, 100, 101, 102, 103), "existing voters are still accepted")
 }
 
 func TestLicense_AVoterMayBePromotedByAnyLevelAndNobodyElseWithoutFailover(t *testing.T) {

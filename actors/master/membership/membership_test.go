@@ -51,7 +51,7 @@ func TestMembership_RefusesWhoHasLeft(t *testing.T) {
 	p.beat()
 	r.World.Run(rigInterval)
 	ack, _ := newest[*messages.HeartbeatAck](p)
-	assert.Contains(t, ack.GetError().GetMessage(), "has left this cluster for good")
+	assert.Contains(t, ack.GetError().GetMessage(), "was permanently removed from this cluster")
 	assert.Empty(t, r.Logged)
 }
 
@@ -134,7 +134,7 @@ func TestMembership_ANewerStartElsewhereIsRefusedWhileTheOriginalAnswers(t *test
 				assert.Contains(t, refusal, "in use at w-1: the data directory was copied")
 				ack, ok := newest[*messages.HeartbeatAck](original)
 				require.True(t, ok)
-				assert.Nil(t, ack.Error, "and goes on")
+				assert.Nil(t, ack.Error, "later heartbeats are accepted")
 			})
 		}
 	}

@@ -131,7 +131,7 @@ func (ms *Membership) onTransferred(ctx *runtime.Context, m *messages.TransferLe
 	}
 	if m.Error != nil {
 		ms.handing = nil
-		ctx.Log().Warn("the lead was not handed over", "worker", h.node, "reason", m.Error.Message)
+		ctx.Log().Warn("leadership transfer failed", "worker", h.node, "reason", m.Error.Message)
 	}
 	if h.to != nil {
 		ctx.Send(h.to, &messages.PromoteWorkerReply{
@@ -170,7 +170,7 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	ms.better, ms.restUntil = 0, now.Add(2*window)
-	ctx.Log().Info("the lead goes to a better candidate", "worker", best.Node)
+	ctx.Log().Info("transferring leadership to a better candidate", "worker", best.Node)
 	ms.handing = &handOver{node: best.Node, since: now}
 	ms.transfer(ctx, best.Node)
 }

@@ -110,7 +110,7 @@ func (r *Repair) underWay(job uint64) (out []*messages.PlannedMove) {
 	for _, a := range r.assignments() {
 		if a.JobID == job {
 			out = append(out, &messages.PlannedMove{
-				Volume: a.Volume, From: a.From, To: a.Node, Bytes: a.Bytes, Why: "under way",
+				Volume: a.Volume, From: a.From, To: a.Node, Bytes: a.Bytes, Why: "in progress",
 			})
 		}
 	}

@@ -250,7 +250,7 @@ func TestRepair_AScrubWaitsForWorkersThatHaveNotReportedToANewMaster(t *testing.
 		w.State = messages.WorkerState_UNREACHABLE
 	}
 	y.World.Run(5 * time.Second)
-	assert.True(t, ended(), "what is away cannot be checked")
+	assert.True(t, ended(), "offline copies cannot be checked")
 }
 
 // Found by a seed: a tier 3 volume whose only disk lost the unsynced end of it was
@@ -362,7 +362,7 @@ func TestRepair_BandwidthThatWasRefusedIsThereForOthers(t *testing.T) {
 	ask(300, 5, 128<<10)
 	ask(301, 6, 4<<10)
 	y.World.Run(time.Second)
-	require.Len(t, y.grants, 53, "repair goes on at once, and so does the job that asked for too much")
+	require.Len(t, y.grants, 53, "repair resumes immediately, as does the job that asked for too much")
 	assert.EqualValues(t, 128<<10, y.grants[51].bytes)
 	assert.EqualValues(t, 4<<10, y.grants[52].bytes)
 }

@@ -80,7 +80,7 @@ func TestRepair_ACopyThatStopsBecauseItsJobIsPausedIsNoFailure(t *testing.T) {
 	y.World.Run(time.Second)
 	job.State = messages.JobState_RUNNING
 	y.World.Run(2 * time.Second)
-	assert.Greater(t, len(y.orders["w-1"]), ordered, "it goes on with the next look")
+	assert.Greater(t, len(y.orders["w-1"]), ordered, "verification continues in the next pass")
 	for _, cmd := range y.Logged {
 		assert.Empty(t, cmd.GetUpdateJob().GetQuarantined())
 	}

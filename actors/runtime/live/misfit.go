@@ -26,7 +26,7 @@ func (n *Node) tlsMismatch(address string, cause error) error {
 	switch secure := n.config.TLS != nil; {
 	case !secure && has("error reading server preface") && has("EOF", "connection reset by peer"):
 		return model.Errorf(model.CodeUnauthenticated, op,
-			"%s closed the connection at once. If its cluster uses TLS, this node must, too: "+
+			"%s closed the connection immediately. If its cluster uses TLS, this node must, too: "+
 				"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca", address)
 	case secure && has("first record does not look like a TLS handshake"):
 		return model.Errorf(model.CodeUnauthenticated, op,

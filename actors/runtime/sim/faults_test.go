@@ -65,7 +65,7 @@ func TestOffload_ACrashFallsBeforeWithinOrAfterTheWork(t *testing.T) {
 		}
 		n.Restart()
 		w.Run(10 * time.Millisecond)
-		require.Contains(t, []string{"found", "written"}, done[len(done)-1], "the next incarnation goes on")
+		require.Contains(t, []string{"found", "written"}, done[len(done)-1], "the next incarnation makes progress")
 	}
 	for _, outcome := range []string{"reported", "not written", "written, not reported"} {
 		assert.Positive(t, outcomes[outcome], outcome)

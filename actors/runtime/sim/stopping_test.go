@@ -52,6 +52,6 @@ func TestStop_AnActorThatIsBeingStoppedStartsNothingMore(t *testing.T) {
 		require.NoError(t, err)
 		w.Run(3 * time.Second)
 		assert.True(t, ended, "seed %d: it hangs", seed)
-		assert.False(t, late, "seed %d: it went on", seed)
+		assert.False(t, late, "seed %d: it kept running", seed)
 	}
 }

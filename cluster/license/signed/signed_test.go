@@ -125,7 +125,7 @@ func TestVerify_EachThingThatIsWrongHasAReasonOfItsOwn(t *testing.T) {
 			resigned(t, replace("id: l-1\ncustomer: Beispiel Größe GmbH", "customer: Beispiel Größe GmbH\nid: l-1"),
 				vendor), ReasonMalformed, "in this order"},
 		{"a line without a colon", resigned(t, replace("id: l-1", "id l-1"), vendor), ReasonMalformed, "name: value"},
-		{"a time of its own kind", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27"), vendor),
+		{"a time in another format", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27"), vendor),
 			ReasonMalformed, "issued"},
 		{"a time with an offset", resigned(t, replace("2026-11-27T12:00:00Z", "2026-11-27T12:00:00+01:00"), vendor),
 			ReasonMalformed, "issued"},
@@ -176,7 +176,7 @@ func TestJudge_TimeAndCluster(t *testing.T) {
 		name, cluster, reason string
 		at                    time.Time
 	}{
-		{"at once", "c-1", "", now},
+		{"immediately", "c-1", "", now},
 		{"the issuer's clock is a little ahead", "c-1", "", now.Add(-ClockSkew)},
 		{"before it begins", "c-1", ReasonNotYetValid, now.Add(-ClockSkew - time.Second)},
 		{"a second before the end", "c-1", "", l.Expires.Add(-time.Second)},

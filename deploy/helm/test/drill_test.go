@@ -76,7 +76,7 @@ func (d *drill) growDisk() {
 // roll replaces one pod after the other. A hand-over has a time limit, so it is tried again before the test fails.
 func (d *drill) roll() {
 	stop := d.service.write(d.t)
-	handedOver := func(p *pod) bool { return strings.Contains(p.log(), "the lead was handed over") }
+	handedOver := func(p *pod) bool { return strings.Contains(p.log(), "leadership transferred") }
 	for round := 0; !slices.ContainsFunc(d.pods, handedOver); round++ {
 		require.Less(d.t, round, 3, "no master transferred leadership")
 		for i := range slices.Backward(d.pods) {

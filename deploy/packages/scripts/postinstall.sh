@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs after an installation or upgrade, under dpkg and rpm. It never starts the node, which would found a cluster,
+# Runs after an installation or upgrade, under dpkg and rpm. It never starts the node, which would create a cluster,
 # and never restarts it, because automatic upgrades could then stop all nodes at once.
 set -e
 

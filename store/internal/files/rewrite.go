@@ -36,7 +36,7 @@ func NotPutBack(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w; it could not be put back: %w", vfs.ErrUnlinked, err)
+	return fmt.Errorf("%w; it could not be restored: %w", vfs.ErrUnlinked, err)
 }
 
 // SizeAtLeast returns an error if a file has fewer than end bytes.

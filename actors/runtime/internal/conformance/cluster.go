@@ -51,7 +51,7 @@ func Run(t *testing.T, start func(t *testing.T) Cluster) {
 		{"an oversize message is refused and the next one arrives", oversize},
 		{"large messages take the bulk lane, both ways and in order", bulkLane},
 		{"an older incarnation of a node is not heard any more", olderIncarnation},
-		{"whoever has a node's old address does not take what is meant for it", oldAddress},
+		{"a node that reuses an address does not receive the previous owner's messages", oldAddress},
 	} {
 		t.Run(s.name, func(t *testing.T) { s.run(t, start(t)) })
 	}

@@ -294,10 +294,10 @@ func oldAddress(t *testing.T, c Cluster) {
 	assert.Equal(t, c.B().Address(), gone.Address)
 	root := c.A().System().Root
 	root.Send(gone, textMessage("for the other"))
-	root.Send(c.A().PeerAt(c.B().Address(), "sink"), textMessage("for whoever is there"))
+	root.Send(c.A().PeerAt(c.B().Address(), "sink"), textMessage("for any node"))
 	root.Send(c.A().Peer(c.B().Node(), "sink"), textMessage("for B"))
 	c.Until(func() bool { return got.has("for B") && c.B().Counters().Misdirected.Load() == 1 })
-	assert.Equal(t, []string{"for whoever is there", "for B"}, got.all())
+	assert.Equal(t, []string{"for any node", "for B"}, got.all())
 	c.A().SetPeer("n-gone", runtime.Place{Address: "newer-news", Incarnation: 6})
 	assert.Equal(t, "newer-news", c.A().Peer("n-gone", "sink").Address)
 }

@@ -102,10 +102,10 @@ func TestReader_ChoosesByTimeOutcomeAndWhatWasAsked(t *testing.T) {
 	}{
 		{"all", Filter{}, []httpapi.Action{drain, first, sum, quota, reload}},
 		{"since", Filter{Since: at(10)}, []httpapi.Action{sum, quota, reload}},
-		{"since the end of what goes on", Filter{Since: at(30)}, []httpapi.Action{sum}},
+		{"since the end of an ongoing series", Filter{Since: at(30)}, []httpapi.Action{sum}},
 		{"since later", Filter{Since: at(31)}, nil},
 		{"an outcome", Filter{Outcome: "unauthenticated"}, []httpapi.Action{first, sum}},
-		{"a verb", Filter{Action: "Drain"}, []httpapi.Action{drain}},
+		{"an action", Filter{Action: "Drain"}, []httpapi.Action{drain}},
 		{"a worker", Filter{Action: "workers/n-2"}, []httpapi.Action{drain}},
 		{"a method and a route", Filter{Action: "POST /quotas"}, []httpapi.Action{quota}},
 		{"the node's own", Filter{Action: "reload tokens"}, []httpapi.Action{reload}},

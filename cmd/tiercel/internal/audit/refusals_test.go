@@ -58,7 +58,7 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 	l.Refuse(stranger(0, "10.0.0.1:5000"))
 	l.Flush(at(0))
 	first := stranger(0, "10.0.0.1:5000")
-	assert.Equal(t, []httpapi.Action{first}, refusedLines(t, dir), "at once")
+	assert.Equal(t, []httpapi.Action{first}, refusedLines(t, dir), "logged immediately")
 	for i := range 1000 {
 		l.Refuse(stranger(1+float64(i)/100, fmt.Sprintf("10.0.0.1:%d", 5000+i)))
 	}
@@ -71,13 +71,13 @@ func TestRefusals_TheFirstHasALineTheOthersOfItsMinuteANumber(t *testing.T) {
 	l.Refuse(stranger(130, "10.0.0.1:8"))
 	l.Flush(at(130))
 	want = append(want, summed(first, 100, 130, 2))
-	assert.Equal(t, want, refusedLines(t, dir), "what goes on has a line a minute")
+	assert.Equal(t, want, refusedLines(t, dir), "repeated refusals get one line per minute")
 	l.Flush(at(300))
 	assert.Equal(t, want, refusedLines(t, dir), "none came, no line")
 	l.Refuse(stranger(301, "10.0.0.1:9"))
 	l.Flush(at(301))
 	assert.Equal(t, append(want, stranger(301, "10.0.0.1:9")), refusedLines(t, dir),
-		"and the next one is told at once again")
+		"and the next one is logged immediately again")
 }
 
 func TestRefusals_WhatMakesTwoOfThemAlike(t *testing.T) {

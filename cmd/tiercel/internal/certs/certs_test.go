@@ -330,5 +330,5 @@ func TestLive_WarnsOfAKeyThatAnybodyCanRead(t *testing.T) {
 	require.Len(t, live.Warnings(), 1)
 	assert.Contains(t, live.Warnings()[0].Text, "chmod o-r")
 	require.NoError(t, os.Chmod(files.Key, 0o640))
-	assert.Empty(t, live.Warnings(), "a group of its own is the operator's choice")
+	assert.Empty(t, live.Warnings(), "a dedicated group is the operator's choice")
 }

@@ -80,7 +80,7 @@ func isLoopback(host string) bool {
 // checkAddresses refuses two listeners that ask for one address.
 func checkAddresses(s *Server) []error {
 	if _, port, err := splitAddress(s.HTTP); err == nil && port != 0 && s.HTTP == s.RPC {
-		return []error{errors.New("http and rpc: both are " + s.HTTP + "; give each a port of its own")}
+		return []error{errors.New("http and rpc: both are " + s.HTTP + "; use different ports")}
 	}
 	return nil
 }

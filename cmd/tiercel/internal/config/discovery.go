@@ -15,7 +15,7 @@ func parseDiscovery(dst *string, v string) error {
 	if v == "kubernetes" {
 		return errors.New("the kubernetes mode was removed, because DNS names in --join do the job: " +
 			"list the pods of a headless service, such as --join tiercel-0.tiercel:8892,tiercel-1.tiercel:8892, " +
-			"and leave out --discovery and --found")
+			"and leave out --discovery and --bootstrap")
 	}
 	return parseOneOf(dst, v, "static", "etcd", "consul")
 }
@@ -66,12 +66,12 @@ func checkDiscovery(s *Server) []error {
 	if d.Kind == "static" {
 		if len(d.Address) > 0 {
 			problems = append(problems,
-				errors.New("discovery-address: is for --discovery etcd or consul; "+
-					"with static discovery name nodes with --join"))
+				errors.New("discovery-address: requires --discovery etcd or consul; "+
+					"with static discovery, list the nodes in --join"))
 		}
-		if d.Found {
-			problems = append(problems, errors.New("found: is for --discovery etcd or consul; "+
-				"with static discovery a node without --join founds a cluster by itself"))
+		if d.Bootstrap {
+			problems = append(problems, errors.New("bootstrap: requires --discovery etcd or consul; "+
+				"with static discovery a node without --join creates a cluster automatically"))
 		}
 		return problems
 	}
@@ -80,9 +80,9 @@ func checkDiscovery(s *Server) []error {
 			fmt.Errorf("discovery-address: names %d Consul agents; name one, the agent of this machine",
 				len(d.Address)))
 	}
-	if d.Found && len(s.Join) > 0 {
+	if d.Bootstrap && len(s.Join) > 0 {
 		problems = append(problems,
-			errors.New("found and join: a node either founds a cluster or joins one; leave one out"))
+			errors.New("bootstrap and join: a node either creates a cluster or joins one; set only one"))
 	}
 	return problems
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,21 +45,17 @@ func WithFlagError(err error, flags *pflag.FlagSet, environ []string) error {
 
 // UnknownVariables returns an error for variables that look like typos of the client's variables. Others are ignored.
 func UnknownVariables(environ []string) error {
-	verbs := make([]string, 0, len(verbVariables))
-	for name := range verbVariables {
-		verbs = append(verbs, name)
-	}
-	slices.Sort(verbs)
+	clientNames := slices.Sorted(maps.Keys(clientVariables))
 	var problems Problems
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
 		bare, ours := strings.CutPrefix(name, EnvPrefix)
 		key := strings.ReplaceAll(strings.ToLower(bare), "_", "-")
-		known := verbVariables[key] && name == EnvName(key) || slices.Contains(names(), key) || key == configFlag
+		known := clientVariables[key] && name == EnvName(key) || slices.Contains(names(), key) || key == configFlag
 		if !ours || known || isServiceLink(name, value) {
 			continue
 		}
-		if hint := suggest(key, verbs, EnvName); hint != "" {
+		if hint := suggest(key, clientNames, EnvName); hint != "" {
 			problems = append(problems, fmt.Errorf("environment: unknown variable %s%s", name, hint))
 		}
 	}

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -25,8 +27,8 @@ const configFlag = "config"
 // maxFileBytes bounds the YAML file: settings are few and short.
 const maxFileBytes = 1 << 20
 
-// verbVariables are the environment variables of the client commands, which may be set in the same shell.
-var verbVariables = map[string]bool{"server": true, "tenant": true, "output": true, "token": true}
+// clientVariables are the environment variables of the client commands, which may be set in the same shell.
+var clientVariables = map[string]bool{"server": true, "tenant": true, "output": true, "token": true}
 
 // Problems is everything wrong with a configuration, in a stable order.
 type Problems []error
@@ -44,8 +46,16 @@ func (p Problems) Error() string {
 	return b.String()
 }
 
+// renamed maps the former names of settings, which are still accepted as hidden aliases, to their current names.
+var renamed = map[string]string{"found": "bootstrap"}
+
+func currentName(key string) string { return cmp.Or(renamed[key], key) }
+
 // AddFlags adds one flag for each setting, and --config.
 func AddFlags(flags *pflag.FlagSet) {
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+		return pflag.NormalizedName(currentName(name))
+	})
 	for _, s := range settings {
 		if s.boolean {
 			flags.Bool(s.name, s.value == "true", s.usage)
@@ -132,20 +142,17 @@ func EnvName(key string) string {
 
 func loadEnviron(environ []string) (layer, Problems) {
 	l := layer{koanf.New("."), EnvName}
-	known := map[string]bool{configFlag: true}
-	for _, n := range names() {
-		known[n] = true
-	}
+	known := append(names(), configFlag)
 	var problems Problems
 	provider := env.Provider(".", env.Opt{
 		Prefix:      EnvPrefix,
 		EnvironFunc: func() []string { return environ },
 		TransformFunc: func(name, value string) (string, any) {
 			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, EnvPrefix)), "_", "-")
-			if known[key] && name == EnvName(key) {
-				return key, value
+			if slices.Contains(known, currentName(key)) && name == EnvName(key) {
+				return currentName(key), value
 			}
-			if !verbVariables[key] && !isServiceLink(name, value) {
+			if !clientVariables[key] && !isServiceLink(name, value) {
 				problems = append(problems, fmt.Errorf("environment: unknown variable %s%s", name,
 					suggest(key, names(), EnvName)))
 			}
@@ -195,26 +202,21 @@ func loadFile(path string) (layer, Problems) {
 	var content map[string]yaml.Node
 	if err := doc.Decode(&content); err != nil {
 		return l, Problems{
-			fmt.Errorf("config: the settings of %s cannot be told apart; each must be \"key: value\", once: %w", path,
+			fmt.Errorf("config: the settings of %s cannot be parsed; write each once, as \"key: value\": %w", path,
 				err),
 		}
 	}
 	var problems Problems
-	keys := make([]string, 0, len(content))
-	for key := range content {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(content)) {
 		text, ok := scalar(content[key])
 		switch {
-		case !slices.Contains(names(), key):
+		case !slices.Contains(names(), currentName(key)):
 			problems = append(problems, fmt.Errorf("%s: unknown key %q%s", path, key, suggest(key, names(), nil)))
 		case !ok:
 			problems = append(problems,
-				fmt.Errorf("%s (%s): must be one plain value; a list is one text with commas, \"\" is none", key, path))
+				fmt.Errorf("%s (%s): must be one plain value; separate items with commas, \"\" is none", key, path))
 		default:
-			if err := l.values.Set(key, text); err != nil {
+			if err := l.values.Set(currentName(key), text); err != nil {
 				problems = append(problems, fmt.Errorf("%s (%s): %w", key, path, err))
 			}
 		}

@@ -87,7 +87,7 @@ func TestLoad_RefusesWhatCannotBeMeant(t *testing.T) {
 			want: "rpc: 192.0.2.1:1 can be reached from other machines"},
 		{name: "a name that may resolve to anything", args: []string{"--http", "box:1"}, want: "add --insecure"},
 		{name: "one port for two", args: []string{"--http", "127.0.0.1:1", "--rpc", "127.0.0.1:1"},
-			want: "give each a port of its own"},
+			want: "use different ports"},
 		{name: "advertised nowhere", args: []string{"--advertise", "0.0.0.0:1"},
 			want: "no host that other nodes could reach"},
 		{name: "advertised port 0", args: []string{"--advertise", "a:0"}, want: "not 0"},
@@ -171,7 +171,7 @@ func TestLoad_ValuesOfTheFileAreItsText(t *testing.T) {
 	for _, yaml := range []string{"rack:\n", "rack: null\n", "join: [a:1, b:1]\n"} {
 		_, err := load(t, yaml, nil)
 		require.Error(t, err)
-		assert.Contains(t, err.Error(), "a list is one text with commas")
+		assert.Contains(t, err.Error(), "separate items with commas")
 	}
 }
 

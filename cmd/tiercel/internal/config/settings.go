@@ -57,10 +57,10 @@ type Access struct {
 
 // Discovery configures how this node finds the addresses of other nodes, in addition to Join.
 type Discovery struct {
-	Kind    string   // static: by Join alone; etcd, consul
-	Address []string // of the service; none: its default
-	Name    string   // the nodes of one cluster register under it
-	Found   bool     // bootstrap a cluster if no node is registered yet
+	Kind      string   // static: by Join alone; etcd, consul
+	Address   []string // of the service; none: its default
+	Name      string   // the nodes of one cluster register under it
+	Bootstrap bool     // bootstrap a cluster if no node is registered yet
 }
 
 // Limits of the intervals (docs/design.md "Worker health", "Master election").
@@ -88,7 +88,7 @@ type setting struct {
 
 var settings = []setting{
 	{name: "data-dir", value: "./tiercel-data",
-		usage: "`DIR` that holds everything the node keeps, its audit log too (audit/)",
+		usage: "`DIR` that holds all of the node's data, including its audit log (audit/)",
 		parse: func(s *Server, v string) error { return parseDir(&s.DataDir, v) }},
 	{name: "http", value: "127.0.0.1:8880", usage: "`HOST:PORT` of the HTTP API; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.HTTP, v) }},
@@ -96,15 +96,15 @@ var settings = []setting{
 		"if another node of this machine has the default port, S3 stays off",
 		parse: func(s *Server, v string) error { return parseS3(&s.S3, v) }},
 	{name: "s3-domain",
-		usage: "`DOMAIN` whose subdomains are buckets, too: s3.example.com for https://BUCKET.s3.example.com/KEY",
+		usage: "`DOMAIN` for virtual-hosted buckets: s3.example.com for https://BUCKET.s3.example.com/KEY",
 		parse: func(s *Server, v string) error { return parseLabel(&s.S3Domain, v) }},
 	{name: "rpc", value: "127.0.0.1:8892", usage: "`HOST:PORT` for other nodes; port 0 picks a free one",
 		parse: func(s *Server, v string) error { return parseListen(&s.RPC, v) }},
-	{name: "advertise", usage: "`HOST:PORT` at which other nodes reach this one (default: as --rpc is bound)",
+	{name: "advertise", usage: "`HOST:PORT` at which other nodes reach this one (default: the --rpc address)",
 		parse: func(s *Server, v string) error { return parseAdvertise(&s.Advertise, v) }},
 	{name: "join",
 		usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; " +
-			"only hints once this node belongs to it. " +
+			"used only as hints after the first join. " +
 			"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
 	{name: "discovery", value: "static",
@@ -115,19 +115,19 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseServices(&s.Discovery.Address, v) }},
 	{name: "discovery-name", value: "tiercel", usage: "`NAME` under which the nodes of one cluster register",
 		parse: func(s *Server, v string) error { return parseName(&s.Discovery.Name, v) }},
-	{name: "found", value: "false", boolean: true,
-		usage: "with discovery: found a new cluster if nobody is registered; for exactly one node",
-		parse: func(s *Server, v string) error { return parseBool(&s.Discovery.Found, v) }},
+	{name: "bootstrap", value: "false", boolean: true,
+		usage: "with discovery: create a new cluster if no node is registered; set it on exactly one node",
+		parse: func(s *Server, v string) error { return parseBool(&s.Discovery.Bootstrap, v) }},
 	{name: "failover", value: "true", boolean: true,
-		usage: "let three or five nodes vote, so that a dead master is replaced; used only when a cluster is founded",
+		usage: "let three or five nodes vote, so that a failed master is replaced; applies only to a new cluster",
 		parse: func(s *Server, v string) error { return parseBool(&s.Failover, v) }},
-	{name: "license", usage: "`FILE` with a signed licence; used to found a cluster, or installed after joining if " +
+	{name: "license", usage: "`FILE` with a signed licence; used for a new cluster, or installed after joining if " +
 		"it is newer than the cluster's",
 		parse: func(s *Server, v string) error { s.License = v; return nil }},
 	{name: "disk-type", value: "auto", usage: "`TYPE` of the disk: auto, nvme, ssd or hdd",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.DiskType, v, "auto", "nvme", "ssd", "hdd") }},
 	{name: "dc",
-		usage: "`LABEL` of the datacenter; below the licence level enterprise it is the same for all nodes of a " +
+		usage: "`LABEL` of the datacenter; without an enterprise licence it must be the same for all nodes of a " +
 			"cluster",
 		parse: func(s *Server, v string) error { return parseLabel(&s.DC, v) }},
 	{name: "rack", usage: "`LABEL` of the rack",
@@ -142,7 +142,7 @@ var settings = []setting{
 	{name: "host",
 		usage: "`LABEL` of the failure domain; a host never has two copies of a file (default: the machine's id)",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Host, v) }},
-	{name: "capacity", value: "auto", usage: "`BYTES` the node may use, such as 500GiB; auto: what the file system has",
+	{name: "capacity", value: "auto", usage: "`BYTES` the node may use, such as 500GiB; auto: the whole file system",
 		parse: func(s *Server, v string) error { return parseCapacity(&s.Capacity, v) }},
 	{name: "heartbeat-interval", value: "30s", usage: "`DURATION` between a worker's heartbeats, 50ms to 1h",
 		parse: func(s *Server, v string) error {
@@ -153,7 +153,7 @@ var settings = []setting{
 			return parseInterval(&s.MasterHeartbeatInterval, v, minHeartbeat, maxMasterHeartbeat)
 		}},
 	{name: "journal-interval", value: "2s",
-		usage: "`DURATION` between two pieces of the commit journal that 'tiercel recover' reads, 100ms to 1h; " +
+		usage: "`DURATION` between writes of the commit journal that 'tiercel recover' reads, 100ms to 1h; " +
 			"the master's value applies",
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.JournalInterval, v, minJournal, maxJournal)
@@ -174,27 +174,27 @@ var settings = []setting{
 	{name: "trace-endpoint", parse: parseTraceEndpoint,
 		usage: "`URL` of an OTLP/HTTP receiver for OpenTelemetry traces, such as http://localhost:4318 (default: off)"},
 	{name: "trace-sample", value: "0.01", parse: parseTraceSample,
-		usage: "`SHARE` of the requests that are traced, 0 to 1; a request's traceparent header overrides it"},
+		usage: "`FRACTION` of requests that are traced, 0 to 1; a request's traceparent header overrides it"},
 	{name: "auth-tokens",
-		usage: "`FILE` of bearer tokens, made by 'tiercel token create'; every request needs one then",
+		usage: "`FILE` of bearer tokens, from 'tiercel token create'; if set, every request needs a token",
 		parse: func(s *Server, v string) error { return parsePath(&s.AuthTokens, v) }},
 	{name: "link-secrets",
-		usage: "`FILE` with the tokens that links show to other clusters; see 'tiercel link add --help'",
+		usage: "`FILE` with the tokens that links present to other clusters; see 'tiercel link add --help'",
 		parse: func(s *Server, v string) error { return parsePath(&s.LinkSecrets, v) }},
 	{name: "tls-cert",
-		usage: "`FILE` with the certificate of this node, PEM, made by 'tiercel certs node'; HTTP speaks TLS then",
+		usage: "`FILE` with the certificate of this node, PEM, from 'tiercel certs node'; enables HTTPS",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSCert, v) }},
 	{name: "tls-key", usage: "`FILE` with the key of --tls-cert, PEM",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSKey, v) }},
 	{name: "tls-ca",
-		usage: "`FILE` with the authority of the cluster, PEM; nodes then speak TLS and show each other their " +
+		usage: "`FILE` with the cluster's CA certificate, PEM; enables TLS between nodes, which verify each other's " +
 			"certificates",
 		parse: func(s *Server, v string) error { return parsePath(&s.TLSCA, v) }},
 	{name: "tls-client-auth", value: "none",
 		usage: "`MODE` for HTTP client certificates: none, or require (signed by --tls-ca; probes need one, too)",
 		parse: func(s *Server, v string) error { return parseOneOf(&s.TLSClients, v, "none", "require") }},
 	{name: "allowed-hosts",
-		usage: "`NAME,…` more DNS names under which a node without --auth-tokens answers; *.DOMAIN for subdomains, " +
+		usage: "`NAME,…` additional host names that a node without --auth-tokens accepts; *.DOMAIN for subdomains, " +
 			"* for all",
 		parse: func(s *Server, v string) error { return parseHosts(&s.AllowedHosts, v) }},
 	{name: "insecure", value: "false", boolean: true,

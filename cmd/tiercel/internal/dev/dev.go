@@ -77,7 +77,7 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		}
 	}
 	_, err = os.Stat(filepath.Join(opt.Dir, "node-1"))
-	founded := err == nil
+	exists := err == nil
 	for i := range opt.Nodes {
 		n, err := c.start(i)
 		if err != nil {
@@ -86,14 +86,14 @@ func (c *cluster) up(ctx context.Context) (err error) {
 		c.nodes = append(c.nodes, n)
 		// In a new cluster, the bootstrap node must be ready first. In an existing cluster, no node is ready until a
 		// quorum runs, so do not wait.
-		if i == 0 && !founded {
+		if i == 0 && !exists {
 			if err := c.waitReady(ctx, n, readyWithin); err != nil {
 				return err
 			}
 		}
 	}
 	for _, n := range c.nodes {
-		if err := c.waitReady(ctx, n, readyWithin); founded && model.CodeOf(err) == model.CodeUnavailable {
+		if err := c.waitReady(ctx, n, readyWithin); exists && model.CodeOf(err) == model.CodeUnavailable {
 			c.printf("continuing without %s. If it was removed from the cluster, delete its directory, "+
 				"and 'tiercel dev start %[1]s' creates a new node", n.name)
 		} else if err != nil {

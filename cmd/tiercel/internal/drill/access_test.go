@@ -302,7 +302,7 @@ func TestAccess_AServerThatAsksClientsForCertificatesServesNobodyWithout(t *test
 		file("node-1.key"), "--tls-client-auth", "require")
 	warned := "anybody on this machine can read the key " + file("node-1.key")
 	assert.True(t, procs.Until(procs.Timeout, func() bool { return strings.Contains(s.logs.String(), warned) }),
-		"whoever starts it is told: %s", s.logs)
+		"the operator is warned: %s", s.logs)
 	address := strings.TrimSuffix(strings.TrimPrefix(s.base, "http://"), "/api/v1/storage")
 	env := []string{"TIERCEL_SERVER=https://" + address, "TIERCEL_TLS_CA=" + file("ca.crt")}
 	stdout, errs, status := f.cli(append(env, "TIERCEL_TLS_CERT="+file("laptop.crt"),

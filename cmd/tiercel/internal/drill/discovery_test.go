@@ -76,7 +76,7 @@ func TestDiscovery_NodesFindEachOtherThroughEtcdAndDoNotNeedItAfterwards(t *test
 			"--heartbeat-interval", "500ms", "--discovery", "etcd", "--discovery-address", e.client,
 			"--discovery-name", "ml",
 		},
-		Founder: []string{"--found"},
+		FirstNodeFlags: []string{"--found"},
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)
@@ -121,7 +121,7 @@ func TestDiscovery_NobodyFoundsAClusterWithoutHavingLooked(t *testing.T) {
 	require.NoError(t, err)
 	dir := filepath.Join(t.TempDir(), "data")
 	cmd := exec.Command(build(t), "server", "--data-dir", dir, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
-		"--found", "--discovery", "consul", "--discovery-address", fmt.Sprintf("127.0.0.1:%d", ports[0]))
+		"--bootstrap", "--discovery", "consul", "--discovery-address", fmt.Sprintf("127.0.0.1:%d", ports[0]))
 	timer := time.AfterFunc(50*time.Second, func() { _ = cmd.Process.Kill() })
 	defer timer.Stop()
 	out, err := cmd.CombinedOutput()

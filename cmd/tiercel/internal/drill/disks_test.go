@@ -109,7 +109,7 @@ func goesOn(t *testing.T, load *procs.Load) {
 	t.Helper()
 	before := load.Acknowledged.Load()
 	assert.True(t, procs.Until(procs.Timeout, func() bool { return load.Acknowledged.Load() > before+100 }),
-		"the cluster goes on")
+		"the cluster keeps working")
 }
 
 func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {

@@ -69,19 +69,19 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 			t.Log(c.Logs(40))
 		}
 	})
-	founder := c.Nodes[0]
+	chosen := c.Nodes[0]
 	for _, n := range c.Nodes {
 		awaitProbe(t, n, "/healthz", "ok")
 		awaitProbe(t, n, "/readyz", "tiercel init")
 		awaitProbe(t, n, "/api/v1/storage/cluster/status", "tiercel init")
-		if n.RPC < founder.RPC {
-			founder = n
+		if n.RPC < chosen.RPC {
+			chosen = n
 		}
 	}
 	notified("READY=1\nSTATUS=this node waits")
 
 	var all sync.WaitGroup
-	answers := make([]api.Founding, len(c.Nodes))
+	answers := make([]api.InitResult, len(c.Nodes))
 	for i, n := range c.Nodes {
 		all.Go(func() { assert.NoError(t, c.Do(n, "POST", "/cluster/init", nil, "", &answers[i])) })
 	}
@@ -93,24 +93,24 @@ func TestInit_IdenticalNodesFoundOneClusterAndNeverASecond(t *testing.T) {
 		awaitProbe(t, n, "/startedz", `"started":true`)
 	}
 	notified("STATUS=serving")
-	putFile(t, founder, "/models/a", "kept")
+	putFile(t, chosen, "/models/a", "kept")
 	require.NoError(t, c.Stop())
 	notified("STOPPING=1")
 
-	require.NoError(t, os.RemoveAll(founder.Dir()))
-	require.NoError(t, founder.Start())
-	awaitProbe(t, founder, "/healthz", "ok")
-	status, body := request(t, founder, "POST", "/cluster/init", "")
+	require.NoError(t, os.RemoveAll(chosen.Dir()))
+	require.NoError(t, chosen.Start())
+	awaitProbe(t, chosen, "/healthz", "ok")
+	status, body := request(t, chosen, "POST", "/cluster/init", "")
 	require.Equal(t, http.StatusServiceUnavailable, status, "a lost disk, and the others are down: %s", body)
 	for _, n := range c.Nodes {
-		if n != founder {
+		if n != chosen {
 			require.NoError(t, n.Start())
 			awaitProbe(t, n, "/healthz", "ok")
 		}
 	}
-	require.Contains(t, tiercel(t, founder, "init", "--wait"), id+" exists already")
-	require.NoError(t, founder.WaitReady(procs.Timeout))
-	requireFile(t, founder, "/models/a", "kept")
+	require.Contains(t, tiercel(t, chosen, "init", "--wait"), id+" exists already")
+	require.NoError(t, chosen.WaitReady(procs.Timeout))
+	requireFile(t, chosen, "/models/a", "kept")
 }
 
 func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) {
@@ -118,9 +118,9 @@ func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) 
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Kill() })
 	n := c.Nodes[0]
-	initThenReady := func() (f api.Founding) {
+	initThenReady := func() (f api.InitResult) {
 		require.True(t, procs.Until(procs.Timeout, func() bool {
-			f = api.Founding{}
+			f = api.InitResult{}
 			return c.Do(n, "POST", "/cluster/init", nil, "", &f) == nil && len(f.NotJoined) == 0
 		}), c.Logs(40))
 		resp, err := http.Get(n.Server() + "/readyz")
@@ -133,5 +133,5 @@ func TestInit_ReturnsWhenTheNodeServesWhetherItsClusterIsNewOrNot(t *testing.T) 
 	id := initThenReady().ClusterID
 	require.NoError(t, c.Stop())
 	require.NoError(t, n.Start())
-	require.Equal(t, api.Founding{ClusterID: id, Already: true}, initThenReady())
+	require.Equal(t, api.InitResult{ClusterID: id, Already: true}, initThenReady())
 }

@@ -110,7 +110,7 @@ func (w *writer) check(t *testing.T, s *server) {
 		if !same && f.unknown {
 			same = (got == nil) == (f.pending == nil) && bytes.Equal(got, f.pending)
 		}
-		assert.True(t, same, "%s has %d bytes; %d were acknowledged, %d were under way (unknown %v)",
+		assert.True(t, same, "%s has %d bytes; %d were acknowledged, %d were in flight (unknown %v)",
 			f.path, len(got), len(f.content), len(f.pending), f.unknown)
 		f.content, f.unknown = got, false
 	}

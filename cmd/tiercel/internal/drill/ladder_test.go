@@ -177,6 +177,6 @@ func (l *ladder) followers(n int) (ids []string) {
 	require.True(l.t, procs.Until(procs.Timeout, func() bool {
 		ids = l.workerIDs()
 		return len(ids) == n
-	}), "%d healthy workers beside the master: %v", n, ids)
+	}), "%d healthy workers other than the master: %v", n, ids)
 	return ids
 }

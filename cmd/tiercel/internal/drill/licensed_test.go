@@ -109,7 +109,7 @@ func (l *ladder) lands() {
 		held := l.replicas(path, false) // content of this tier is synced a moment later
 		require.NotEmpty(l.t, held, path)
 		for _, id := range held {
-			assert.True(l.t, hard[nodes[id].Number()], "%s lies on %s", path, nodes[id])
+			assert.True(l.t, hard[nodes[id].Number()], "%s is stored on %s", path, nodes[id])
 		}
 	}
 	for id := range drained {

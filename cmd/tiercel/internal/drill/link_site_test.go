@@ -44,20 +44,20 @@ func newSite(t *testing.T, args ...string) *site {
 }
 
 // try runs a subcommand of 'tiercel link' on the link.
-func (s *site) try(verb string, args ...string) (output string, status int) {
-	out, errs, status := s.cli(s.as(s.admin, s.Nodes[0]), append([]string{"link", verb, "dr", "-q"}, args...)...)
+func (s *site) try(command string, args ...string) (output string, status int) {
+	out, errs, status := s.cli(s.as(s.admin, s.Nodes[0]), append([]string{"link", command, "dr", "-q"}, args...)...)
 	return out + errs, status
 }
 
 // link retries a subcommand until it succeeds: on a slow machine a link may briefly appear disconnected.
-func (s *site) link(verb string, args ...string) (output string) {
+func (s *site) link(command string, args ...string) (output string) {
 	s.t.Helper()
 	ok := procs.Until(procs.Timeout, func() bool {
 		var status int
-		output, status = s.try(verb, args...)
+		output, status = s.try(command, args...)
 		return status == 0
 	})
-	require.True(s.t, ok, "link %s: %s", verb, output)
+	require.True(s.t, ok, "link %s: %s", command, output)
 	return output
 }
 

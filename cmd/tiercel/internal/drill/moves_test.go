@@ -37,7 +37,7 @@ func TestMoves_AClusterServesAgainAfterItsNodesCameBackWithOtherAddresses(t *tes
 				require.NoError(t, c.WaitFormed(procs.Timeout), "%s: %s", what, c.Logs(40))
 				before := l.Acknowledged.Load()
 				require.True(t, procs.Until(procs.Timeout, func() bool { return l.Acknowledged.Load() > before+50 }),
-					"%s: writes go on", what)
+					"%s: writes continue", what)
 			}
 			c.Kill()
 			require.NoError(t, procs.Move(c.Nodes...))

@@ -226,7 +226,7 @@ func TestQuota_32WritersPerTenantRaceToTheLimitThroughKilledMasters(t *testing.T
 	for _, q := range races {
 		q.check(t, c.Nodes[0])
 	}
-	assert.Greater(t, stored(), before[1]+20, "the race went on after the second kill")
+	assert.Greater(t, stored(), before[1]+20, "the race continued after the second kill")
 	t.Logf("%d writes were stored before a master was killed, %d before another was, %d in all", before[0],
 		before[1], stored())
 	assert.Contains(t, tiercel(t, c.Nodes[0], "quota", "verify"), "2 tenants were added up")

@@ -136,7 +136,7 @@ func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 		"a log that is intact is not given up")
 	out, err = runVerb(t, append([]string{"recover"}, dirs[:2]...)...)
 	require.Error(t, err)
-	require.Contains(t, out, "`tiercel takeover --data-dir "+c.Nodes[0].Dir()+"`", "one of three cannot go on as it is")
+	require.Contains(t, out, "`tiercel takeover --data-dir "+c.Nodes[0].Dir()+"`", "one of three needs a takeover")
 	for _, n := range c.Nodes {
 		for _, dir := range []string{"log", "snapshots"} {
 			require.NoError(t, os.RemoveAll(filepath.Join(n.Dir(), dir)))
@@ -190,7 +190,7 @@ func requireWorkerAdvice(t *testing.T, c *procs.Cluster, old, recovered *procs.N
 	t.Helper()
 	old.Join = recovered
 	require.NoError(t, old.Start())
-	require.True(t, procs.Until(procs.Timeout, func() bool { return !old.Running() }), "it goes on: %s", c.Logs(20))
+	require.True(t, procs.Until(procs.Timeout, func() bool { return !old.Running() }), "still runs: %s", c.Logs(20))
 	log, err := os.ReadFile(filepath.Join(filepath.Dir(old.Dir()), old.String()+".log"))
 	require.NoError(t, err)
 	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
@@ -220,7 +220,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	out, err = runVerb(t, "restore", damaged, "--data-dir", filepath.Join(t.TempDir(), "d"))
 	require.Error(t, err)
 	require.Contains(t, out, "damaged")
-	require.Contains(t, out, "tiercel: restore: ", "in the words of the verb")
+	require.Contains(t, out, "tiercel: restore: ", "the error starts with the command's name")
 	out, err = runVerb(t, "restore", file, "--data-dir", c.Nodes[0].Dir())
 	require.Error(t, err)
 	require.Contains(t, out, "recover --catalog")
@@ -250,7 +250,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	require.NoError(t, n.Start())
 	require.NoError(t, n.WaitReady(procs.Timeout), "%s\n%s", out, c.Logs(30))
 	status, answer := request(t, n, http.MethodGet, "/files/models/first-6", "")
-	assert.Equal(t, 503, status, "its content is on workers that are away: %s", answer)
+	assert.Equal(t, 503, status, "its content is on workers that are offline: %s", answer)
 	requireWorkerAdvice(t, c, c.Nodes[0], n)
 	for _, old := range c.Nodes[:3] {
 		out, err := runVerb(t, "recover", "--worker", "--discard-log", "--yes", "--data-dir", old.Dir())

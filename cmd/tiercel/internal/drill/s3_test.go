@@ -327,6 +327,6 @@ func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []st
 			}
 		}
 		assert.Equal(t, []string{"b/", "b/1", "b/2"}, inside,
-			"pages of %d that go on behind the key of the directory", size)
+			"pages of %d that continue after the directory's key", size)
 	}
 }

@@ -70,7 +70,7 @@ func TestStart_RefusesADirectoryThatItCannotTrustAndSaysWhatToDo(t *testing.T) {
 			[]string{"node.yaml", "missing", "corrupt"}},
 		{"a damaged snapshot, the only one", func(t *testing.T, dir string) { flip(t, dir, "snapshots/*.snap", 20) },
 			[]string{"snapshot", "corrupt"}},
-		{"no snapshot beside a log", func(t *testing.T, dir string) {
+		{"a log without a snapshot", func(t *testing.T, dir string) {
 			names, err := filepath.Glob(filepath.Join(dir, "snapshots/*"))
 			require.NoError(t, err)
 			for _, n := range names {
@@ -133,7 +133,7 @@ func TestStart_ALostLogIsRefusedAgainAndEveryVerbSeesThatItIsLost(t *testing.T) 
 			}
 			out, err := runVerb(t, "takeover", "--data-dir", dir)
 			require.Error(t, err, out)
-			assert.Contains(t, out, "there is no log here to go on with")
+			assert.Contains(t, out, "this directory has no usable log")
 			out, err = runVerb(t, "fsck", "--data-dir", dir)
 			require.Error(t, err, out)
 			assert.Contains(t, out, strings.TrimSuffix(part, "s")+": "+part+"/ is empty")

@@ -112,7 +112,7 @@ func (w *uploader) rules() {
 	t, ctx, client := w.t, w.t.Context(), tenantClient(w.t, w.base, "small")
 	old, err := client.Put(ctx, "/vectors/a", textSource("old"), goclient.PutOptions{IfNoneMatch: "*"})
 	require.NoError(t, err)
-	require.NotEqual(t, 1, old.Tier.Achieved, "the path has a tier of its own")
+	require.NotEqual(t, 1, old.Tier.Achieved, "the path has a different tier")
 	begin := func(o goclient.PutOptions) *goclient.Upload {
 		u, err := client.BeginUpload(ctx, "/vectors/a", "key", o)
 		require.NoError(t, err)

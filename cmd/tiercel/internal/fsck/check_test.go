@@ -88,7 +88,7 @@ func TestCheck_FindsEachKindOfDamage(t *testing.T) {
 		{
 			name:   "the meta of a volume",
 			damage: func(t *testing.T, r *rig) { require.NoError(t, r.fs.Remove("volumes/t2/2.meta")) },
-			want:   "volume 2: volumes/t2/2.vol has no .meta beside it", quick: true,
+			want:   "volume 2: volumes/t2/2.vol has no .meta file", quick: true,
 		},
 		{
 			name:   "the newest snapshot",
@@ -302,7 +302,7 @@ func TestCheck_ALostLogOfAMemberIsAProblemWithWhatToDo(t *testing.T) {
 		assert.Contains(t, problems(report), "log: log/ is empty, but this node was a member of its cluster's log")
 		assert.Contains(t, problems(report), "tiercel recover")
 		assert.Equal(t, int64(1), report.ProblemsCounted,
-			"what follows from it is no problem of its own: %s", problems(report))
+			"its consequences are not reported separately: %s", problems(report))
 		assert.False(t, report.Clean())
 	}
 }

@@ -90,7 +90,7 @@ func TestSecrets_ABadFileIsRefusedWithoutQuotingAToken(t *testing.T) {
 	token := newToken()
 	good := "{name: a, token: " + token
 	for text, want := range map[string]string{
-		"{" + token + "}": "line 1", "{name: a}": "token:", good + "}, " + good + "}": "name of its own",
+		"{" + token + "}": "line 1", "{name: a}": "token:", good + "}, " + good + "}": "unique name",
 		good + ", ca: secrets.yaml}": "no certificate", good + ", endpoints: [x]}": "must be a URL",
 	} {
 		_, err := open(t, text)

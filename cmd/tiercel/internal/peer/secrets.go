@@ -56,7 +56,7 @@ func readSecrets(path string) (map[string]secret, error) {
 	byName := map[string]secret{}
 	for i, s := range doc.Secrets {
 		if _, twice := byName[s.Name]; twice || model.CheckTenant(s.Name) != nil {
-			return nil, fmt.Errorf("secret %d needs a name of its own, of 1 to 63 of a-z, 0-9, _ and -", i+1)
+			return nil, fmt.Errorf("secret %d needs a unique name of 1 to 63 characters: a-z, 0-9, _ and -", i+1)
 		}
 		if err := s.load(filepath.Dir(path)); err != nil {
 			return nil, fmt.Errorf("secret %s: %w", s.Name, err)

@@ -20,14 +20,14 @@ const (
 
 // Init implements httpapi.Node. It waits until this node serves and the nodes that answered have joined, also if the
 // cluster exists already: the caller's next command needs that.
-func (s *serving) Init(ctx context.Context) (api.Founding, error) {
+func (s *serving) Init(ctx context.Context) (api.InitResult, error) {
 	addresses := bootstrap.Addresses(s.cfg.Join)
 	replies := s.survey(ctx, addresses, "")
 	decision, err := bootstrap.Decide(string(s.data.Dir.Identity().ClusterID), addresses, replies)
 	if err != nil {
-		return api.Founding{}, err
+		return api.InitResult{}, err
 	}
-	out := api.Founding{ClusterID: decision.Cluster, Already: decision.Cluster != ""}
+	out := api.InitResult{ClusterID: decision.Cluster, Already: decision.Cluster != ""}
 	for _, r := range replies {
 		if r != nil && r.ClusterId == "" {
 			out.NotJoined = append(out.NotJoined, r.Address)
@@ -36,7 +36,7 @@ func (s *serving) Init(ctx context.Context) (api.Founding, error) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	poll(ctx, func() bool {
-		for _, r := range s.survey(ctx, out.NotJoined, decision.Founder) {
+		for _, r := range s.survey(ctx, out.NotJoined, decision.Node) {
 			if r.GetClusterId() != "" {
 				out.ClusterID = r.ClusterId
 				out.NotJoined = slices.DeleteFunc(out.NotJoined, func(a string) bool { return a == r.Address })
@@ -49,21 +49,21 @@ func (s *serving) Init(ctx context.Context) (api.Founding, error) {
 	}
 	if out.ClusterID == "" {
 		return out, model.Errorf(model.CodeUnavailable, "init",
-			"the node at %s has not confirmed that it founded the cluster; run 'tiercel init' again", addresses[0])
+			"the node at %s has not confirmed that it created the cluster; run 'tiercel init' again", addresses[0])
 	}
 	return out, nil
 }
 
 // survey sends AskFounding to the first address and then to all others, as bootstrap.Decide requires. The reply of a
 // node that does not answer is nil.
-func (s *serving) survey(ctx context.Context, addresses []string, founder string) []*messages.AskFoundingReply {
+func (s *serving) survey(ctx context.Context, addresses []string, chosen string) []*messages.AskFoundingReply {
 	replies := make([]*messages.AskFoundingReply, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
 		asking.Go(func() {
 			for try := 0; try < surveyTries && replies[i] == nil; try++ {
 				replies[i] = askActor[*messages.AskFoundingReply](ctx, s, actors.MemberAt(s.node, address),
-					&messages.AskFounding{Founder: founder})
+					&messages.AskFounding{Founder: chosen})
 			}
 		})
 		if i == 0 {

@@ -12,11 +12,11 @@ import (
 	"tiercel/store/vfs"
 )
 
-// lookupTimeout bounds the search for an existing cluster before one is founded.
+// lookupTimeout bounds the search for an existing cluster before one is created.
 const lookupTimeout = 30 * time.Second
 
 // joins decides whether a new data directory is for a node that joins a cluster. With
-// discovery a node founds one only when it was told to and nobody is registered: if
+// discovery a node creates one only if --bootstrap is set and no node is registered: if
 // that cannot be found out, it does not start, because a second cluster under the same
 // name would take writes that the first never sees.
 func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
@@ -44,7 +44,7 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 	if err != nil || !fresh {
 		return named, err // an existing directory keeps its role
 	}
-	if !d.Found {
+	if !d.Bootstrap {
 		return true, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
@@ -54,7 +54,7 @@ func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
 		return false, err
 	}
 	if len(others) > 0 {
-		s.log.Warn("--found was given, but nodes are registered already; this one joins them", "name", d.Name,
+		s.log.Warn("ignoring --bootstrap: other nodes are already registered; joining them", "name", d.Name,
 			"nodes", others)
 	}
 	return len(others) > 0, nil

@@ -79,8 +79,8 @@ func (l licence) explainRefusal(refusal error, file string, now time.Time) error
 	return &with
 }
 
-// founding returns the command that installs --license in a new cluster, or nil if there is no valid licence.
-func (s *serving) founding() *messages.SetLicense {
+// initialLicense returns the command that installs --license in a new cluster, or nil if there is no valid licence.
+func (s *serving) initialLicense() *messages.SetLicense {
 	if s.licence.text == "" {
 		return nil
 	}

@@ -52,7 +52,7 @@ func TestLicense_ARefusedNewcomerHearsWhatItsOwnFileWouldDo(t *testing.T) {
 		assert.Contains(t, got.Error(), c.refusal.(*model.Error).Message, "what the cluster said comes first")
 		assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(got))
 		assert.Equal(t, c.refusal, licence{}.explainRefusal(c.refusal, "", now),
-			"without a file of its own it hears what the cluster says")
+			"without a licence file it uses the cluster's licence")
 	}
 	other := errors.New("something else")
 	assert.Equal(t, other, own(license.Enterprise, 0, time.Hour).explainRefusal(other, "own.txt", now))

@@ -19,16 +19,16 @@ func (s *serving) redo(ctx context.Context) {
 		done, err := recovery.Redo(ctx, s.client, s.data.Dir.FS)
 		for i := range done {
 			if notice := done[i].Notice(); notice != "" {
-				s.log.Warn("changes that the cluster had forgotten are made again", "notice", notice)
+				s.log.Warn("replayed changes that were missing from the cluster's log", "notice", notice)
 				notices = append(notices, notice)
 			}
 		}
 		reported := notices
 		if err != nil {
-			s.log.Error("changes that the cluster has forgotten could not all be made again; it is tried again",
+			s.log.Error("could not replay all changes that are missing from the cluster's log; retrying",
 				"error", err)
 			reported = append(reported[:len(reported):len(reported)],
-				fmt.Sprintf("changes that the cluster has forgotten wait in its data directory to be made again: %v",
+				fmt.Sprintf("its data directory has changes that the cluster lost and that await replay: %v",
 					err))
 		}
 		s.notices.Store(&reported)

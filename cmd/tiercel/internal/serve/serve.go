@@ -162,7 +162,7 @@ func (s *serving) open(ctx context.Context) error {
 	}
 	s.warnSetAside(s.data.Dir.SetAside())
 	if g := s.data.GaveUp; g != nil {
-		s.log.Warn("this node could not go on with its log", "notice", g.Notice())
+		s.log.Warn("this node had to discard its log", "notice", g.Notice())
 	}
 	s.openAudit()
 	for _, w := range s.ownWarnings() { // also in the status, but operators read the log at a start
@@ -217,7 +217,7 @@ func (s *serving) options() actors.Options {
 	// Leave time for three missed heartbeats and the delays of the ranked candidates.
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
-	opt.License, opt.LicenseKeys = s.founding(), s.licence.keys
+	opt.License, opt.LicenseKeys = s.initialLicense(), s.licence.keys
 	opt.Discovers, opt.RandomPort = s.finder != nil, portOf(s.cfg.RPC) == "0"
 	opt.ArchiveEvery = s.cfg.JournalInterval
 	// An upload must not expire while its client is allowed to pause.

@@ -36,13 +36,13 @@ func (s *serving) handOver() {
 	master, _ := reply.(*messages.DescribeMasterReply)
 	done := err == nil && poll(ctx, func() bool {
 		if log := s.describeLog(ctx); log.GetLeader() != 0 && log.Leader != log.RaftId {
-			s.log.Info("the lead was handed over")
+			s.log.Info("leadership transferred")
 			return true
 		}
 		return !s.offerLead(ctx, master.GetCandidates())
 	})
 	if !done {
-		s.log.Warn("the lead was not handed over in time; the other nodes will elect a master")
+		s.log.Warn("leadership transfer timed out; the other nodes will elect a master")
 	}
 }
 

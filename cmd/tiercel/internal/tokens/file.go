@@ -147,7 +147,7 @@ func decode(text []byte) (*access.Table, []error) {
 		return nil, []error{err}
 	}
 	if err := dec.Decode(new(document)); !errors.Is(err, io.EOF) {
-		problems = append(problems, errors.New("it goes on after its first YAML document"))
+		problems = append(problems, errors.New("it has more than one YAML document"))
 	}
 	entries := make([]access.Entry, len(doc.Tokens))
 	for i, l := range doc.Tokens {

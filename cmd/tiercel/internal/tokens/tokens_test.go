@@ -65,7 +65,7 @@ func TestRead_RefusesAFileAsAWholeAndListsAllProblems(t *testing.T) {
 	}{
 		{"empty", "", []string{"it is empty"}},
 		{"no YAML", "tokens: [", []string{"yaml"}},
-		{"another document", "tokens: []\n---\ntokens: []\n", []string{"goes on"}},
+		{"another document", "tokens: []\n---\ntokens: []\n", []string{"more than one YAML document"}},
 		{"an unknown field", one(good + ", rol: admin"), []string{"field rol not found"}},
 		{"an unknown top field", "tokens: []\nusers: []\n", []string{"field users not found"}},
 		{"a secret instead of a hash", one("name: a, role: admin, cluster: true, sha256: tiercel_abc"),
@@ -75,7 +75,7 @@ func TestRead_RefusesAFileAsAWholeAndListsAllProblems(t *testing.T) {
 		{"an odd end", one(good + ", expires: soon"), []string{`"soon" is neither a time`}},
 		{"an impossible day", one(good + ", expires: 2027-02-30"), []string{`"2027-02-30" is neither`}},
 		{"the same name twice", one(good) + "  - {" + good + "}\n", []string{"the name is given twice", "same hash"}},
-		{"many at once",
+		{"several problems",
 			one("name: a, role: root, sha256: xyz, expires: never") +
 				"  - {role: admin, tenant: A, sha256: " + hash + "}\n",
 			[]string{

@@ -86,13 +86,13 @@ func flagNonEmpty(anything *bool, entries iter.Seq2[tiercel.Entry, error]) iter.
 }
 
 // noFile returns not_found for p, with a hint if p is a directory.
-func noFile(ctx context.Context, c *tiercel.Client, verb, p string, recursive bool) error {
+func noFile(ctx context.Context, c *tiercel.Client, op, p string, recursive bool) error {
 	// This lookup only improves the message, so its error is ignored.
 	if holds, err := c.Holds(ctx, p); err == nil && holds && !recursive {
-		return model.Errorf(model.CodeNotFound, verb+" "+p,
+		return model.Errorf(model.CodeNotFound, op+" "+p,
 			"there is no such file, but there are files below it; -r takes them all")
 	}
-	return model.Errorf(model.CodeNotFound, verb+" "+p, "there is no such file")
+	return model.Errorf(model.CodeNotFound, op+" "+p, "there is no such file")
 }
 
 // RelocateOptions configures Relocate.

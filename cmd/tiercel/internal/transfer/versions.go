@@ -81,8 +81,8 @@ func Versions(ctx context.Context, c *tiercel.Client, path string, at api.Timest
 	}
 }
 
-func nothingThen(verb, path string) error {
-	return model.Errorf(model.CodeNotFound, verb+" "+path,
+func nothingThen(op, path string) error {
+	return model.Errorf(model.CodeNotFound, op+" "+path,
 		"at that moment there was no file of this name, and none below it, in this tenant; "+
 			"'tiercel versioning ls %s' shows the history", path)
 }

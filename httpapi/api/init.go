@@ -1,7 +1,7 @@
 package api
 
-// Founding is the answer to POST /cluster/init.
-type Founding struct {
+// InitResult is the answer to POST /cluster/init.
+type InitResult struct {
 	ClusterID string `json:"cluster_id"`
 	// Already is true if the cluster existed before the request.
 	Already bool `json:"already"`

@@ -28,11 +28,11 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 	})
 	pid, err := rt.SpawnRoot("member", func() runtime.Actor { return m })
 	require.NoError(t, err)
-	choose := func(name, founder string) {
+	choose := func(name, chosen string) {
 		_, err := rt.SpawnRoot(name, func() runtime.Actor {
 			return scripted(func(ctx *runtime.Context, msg any) {
 				if _, reply := msg.(*messages.AskFoundingReply); !reply {
-					ctx.Request(pid, &messages.AskFounding{Founder: founder})
+					ctx.Request(pid, &messages.AskFounding{Founder: chosen})
 				}
 			})
 		})

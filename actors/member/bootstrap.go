@@ -16,11 +16,11 @@ func (m *Member) onAskFounding(ctx *runtime.Context, a *messages.AskFounding) {
 		Header: messages.ReplyHeader(a.Header), Node: node, Address: ctx.Runtime().Address(), Dc: m.cfg.Worker.GetDc(),
 		ClusterId: cluster, Join: m.cfg.Join, License: m.cfg.License,
 	})
-	if a.Founder != node || cluster != "" || m.founding {
+	if a.Founder != node || cluster != "" || m.bootstrapping {
 		return
 	}
-	m.founding, m.phase = true, joining // only clusterSaved ends this phase
-	id, found := fmt.Sprintf("c-%016x", ctx.Rand()), m.cfg.Found
-	ctx.Log().Info("this node founds the cluster", "cluster", id)
-	ctx.Offload(func() any { return &clusterSaved{cluster: id, err: found(model.ClusterID(id))} })
+	m.bootstrapping, m.phase = true, joining // only clusterSaved ends this phase
+	id, bootstrap := fmt.Sprintf("c-%016x", ctx.Rand()), m.cfg.Bootstrap
+	ctx.Log().Info("bootstrapping the cluster", "cluster", id)
+	ctx.Offload(func() any { return &clusterSaved{cluster: id, err: bootstrap(model.ClusterID(id))} })
 }
