@@ -21,7 +21,7 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 		Path: "member", NodePath: "node", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: time.Hour, MasterInterval: time.Hour,
 		Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
-		Found: func(model.ClusterID) error {
+		Bootstrap: func(model.ClusterID) error {
 			founded++
 			return nil
 		},

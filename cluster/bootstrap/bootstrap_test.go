@@ -21,16 +21,16 @@ func waiting(join ...string) (addresses []string, out replies) {
 }
 
 func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
-	bootstraps, exists := Decision{Node: "n-a"}, Decision{Cluster: "c-1"}
+	creates, exists := Decision{Node: "n-a"}, Decision{Cluster: "c-1"}
 	for name, c := range map[string]struct {
 		change func(replies)
 		want   Decision
 		code   model.Code
 	}{
-		"all wait": {change: func(replies) {}, want: bootstraps},
+		"all wait": {change: func(replies) {}, want: creates},
 		"a list in another order": {change: func(r replies) {
 			r[1].Join = []string{"b", "a", "c", "a"}
-		}, want: bootstraps},
+		}, want: creates},
 		"the first node has a cluster": {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
 		"a lost disk, one other runs":  {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
 		"a lost disk, others down":     {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},

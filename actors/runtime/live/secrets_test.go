@@ -131,7 +131,8 @@ func TestTLS_ANodeThatDoesNotFitSaysOnceWhatToSet(t *testing.T) {
 		want          string
 	}{
 		{"without TLS", nil, fixed(ours), "closed the connection immediately. If its cluster uses TLS, " +
-			"this node must, too: give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca"},
+			"this node must, too: " +
+			"give it a certificate of the cluster's authority with --tls-cert, --tls-key and --tls-ca"},
 		{"with TLS where there is none", fixed(ours), nil, "speaks without TLS, and this node only with it"},
 		{"of another authority", fixed(authority(t)), fixed(ours), "is not signed by this node's authority"},
 	} {

@@ -18,7 +18,7 @@ const (
 
 // refusals sums up refused requests. It has no clock, and no lock.
 //
-//	first of its kind ─▶ a line now ─▶ the others of the Window are counted
+//	first of its kind ─▶ logged in full ─▶ the others of the Window are counted
 //	      ▲                                        │ Window over
 //	      └── none came: forgotten ◀───────────────┴─▶ some came: a line with their number,
 //	                                                   and the next Window is counted
