@@ -31,11 +31,11 @@ func TestDecide_FoundsOnlyWhereNoClusterCanExist(t *testing.T) {
 		"a list in another order": {change: func(r replies) {
 			r[1].Join = []string{"b", "a", "c", "a"}
 		}, want: creates},
-		"the first node has a cluster": {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
-		"a lost disk, one other runs":  {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
-		"a lost disk, others down":     {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
-		"two lost disks, one is down":  {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
-		"the first node is down":       {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
+		"the first has a cluster":     {change: func(r replies) { r[0].ClusterId = "c-1" }, want: exists},
+		"a lost disk, one other runs": {change: func(r replies) { r[1], r[2].ClusterId = nil, "c-1" }, want: exists},
+		"a lost disk, others down":    {change: func(r replies) { r[1], r[2] = nil, nil }, code: model.CodeUnavailable},
+		"two lost disks, one is down": {change: func(r replies) { r[2] = nil }, code: model.CodeUnavailable},
+		"the first node is down":      {change: func(r replies) { r[0] = nil }, code: model.CodeUnavailable},
 		"another list": {change: func(r replies) {
 			r[1].Join = []string{"b", "c"}
 		}, code: model.CodeConflict},

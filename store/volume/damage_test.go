@@ -57,7 +57,7 @@ func TestVolume_AFailedWriteThatCannotBeCutOffPoisons(t *testing.T) {
 	require.Error(t, w.Poisoned())
 	fsys.Clear()
 	_, err = w.AppendBatch(records(100), true)
-	storetest.AssertCode(t, model.CodeUnavailable, err, "rejects further appends")
+	storetest.AssertCode(t, model.CodeUnavailable, err, "takes no more appends")
 }
 
 func TestVolume_AFailedSyncPoisonsForGood(t *testing.T) {

@@ -139,5 +139,5 @@ func (w *Writer) keep(end uint64) error {
 	}
 	w.poison(err)
 	return files.Unavailable(err, "append",
-		"the file of volume %d is missing and cannot be restored; the volume rejects further appends", w.volume.id)
+		"the file of volume %d is missing and cannot be restored; the volume takes no more appends", w.volume.id)
 }
