@@ -12,6 +12,6 @@ func (s *story) checkLicense() {
 		c := s.masterCatalog()
 		return c != nil && !c.Cluster().GetLicense().GetExpired()
 	}, time.Minute) {
-		s.violate("a clock that was wrong for a while has ended the licence for good")
+		s.violate("a temporary clock error has permanently expired the licence")
 	}
 }
