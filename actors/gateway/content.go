@@ -101,16 +101,14 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 
 // resolveTier sets the tier of o: the requested one, or else the tier of its path.
 func (g *Gateway) resolveTier(o *op) {
+	file := o.file
 	if o.upload != nil {
-		if o.upload.file.Tier == 0 {
-			o.upload.file.Tier = uint32(g.tierOf(o.upload.file))
-		}
-		o.file.Tier = o.upload.file.Tier
-		return
+		file = o.upload.file
 	}
-	if o.file.Tier == 0 {
-		o.file.Tier = uint32(g.tierOf(o.file))
+	if file.Tier == 0 {
+		file.Tier = uint32(g.tierOf(file))
 	}
+	o.file.Tier = file.Tier
 }
 
 func (g *Gateway) tierOf(f *messages.FileAttributes) model.Tier {

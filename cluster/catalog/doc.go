@@ -30,8 +30,8 @@
 //	apply      hash keys limits load proposals        how an entry reaches its rule, how rows are stored and hashed,
 //	           queries rejections rows validation     and how a rejection is worded
 //	retry      idempotency sessions                   whether a command repeats an earlier one
-//	cluster    events license settings                bootstrap, the master's epoch, the cluster version, what is licensed
-//	worker     jobs                                   which workers exist, their states, and the jobs that move their data
+//	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
+//	worker     jobs                                   which workers exist, their states, and the jobs that move data
 //	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
 //	file       extents list                           whether a put, move or delete succeeds; what a listing returns
 //	upload     compose                                how staged extents or parts become one file
@@ -41,7 +41,7 @@
 //	space      compaction compaction_v4 garbage pins  which records are live, and when a volume may be dropped
 //	           records tiers
 //	tenant     charges quotas survey                  what a file is charged, and whether it fits its tenant's quota
-//	link       dates feed read receive                which changes go to a linked cluster, and which are accepted from it
+//	link       dates feed read receive                which changes are sent to a linked cluster, or accepted from it
 //	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
 //	verify     rows                                   whether the state keeps the invariants above
 //

@@ -350,7 +350,7 @@ func TestPlan_ARebalanceEndsAndBringsTheDisksCloser(t *testing.T) {
 func (w *world) spread() float64 {
 	least, most := 1.0, 0.0
 	for i := range w.workers {
-		used := usedShare(float64(w.workers[i].Free), w.workers[i].Total)
+		used := 1 - float64(w.workers[i].Free)/float64(w.workers[i].Total)
 		least, most = min(least, used), max(most, used)
 	}
 	return most - least

@@ -198,25 +198,23 @@ func (n *memInode) sizeAfterPowerLoss(random *rand.Rand) int64 {
 	return low + random.Int64N(max(n.durableSize, size)-low+1)
 }
 
+// blockOf returns the part of a block that lies within data.
+func blockOf(data []byte, block int64) []byte {
+	size := int64(len(data))
+	return data[min(block*MemBlock, size):min((block+1)*MemBlock, size)]
+}
+
 // putBlock puts old, padded with zeros, back into a block of data.
 func putBlock(data []byte, block int64, old []byte) {
-	from := block * MemBlock
-	if from >= int64(len(data)) {
-		return
-	}
-	dst := data[from:min(from+MemBlock, int64(len(data)))]
+	dst := blockOf(data, block)
 	clear(dst[copy(dst, old):])
 }
 
 // tearBlock reverts random sectors of a block to old, some of them only in part.
 func tearBlock(random *rand.Rand, data []byte, block int64, old []byte) {
-	from := block * MemBlock
-	if from >= int64(len(data)) {
-		return
-	}
-	torn := slices.Clone(data[from:min(from+MemBlock, int64(len(data)))])
+	dst := blockOf(data, block)
+	torn := slices.Clone(dst)
 	putBlock(data, block, old)
-	dst := data[from:min(from+MemBlock, int64(len(data)))]
 	for at := 0; at < len(dst); at += memSector {
 		end := min(at+memSector, len(dst))
 		switch random.IntN(4) {

@@ -4,6 +4,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"slices"
 	"syscall"
 )
 
@@ -15,7 +16,7 @@ const (
 )
 
 // memInode is a file's contents and their durability. dirty and lost hold, by block number, the old bytes that are
-// still on disk (nil if none). A block is in at most one of them. All other blocks are durable.
+// still on disk (empty if none). A block is in at most one of them. All other blocks are durable.
 type memInode struct {
 	data        []byte
 	durableSize int64
@@ -37,11 +38,7 @@ func (n *memInode) touch(block int64) {
 		delete(n.lost, block)
 		return
 	}
-	var old []byte
-	if from := block * MemBlock; from < int64(len(n.data)) {
-		old = append(old, n.data[from:min(from+MemBlock, int64(len(n.data)))]...)
-	}
-	n.dirty[block] = old
+	n.dirty[block] = slices.Clone(blockOf(n.data, block))
 }
 
 func (n *memInode) touchRange(from, to int64) {

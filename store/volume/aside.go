@@ -20,8 +20,8 @@ func (v *Store) ReadAside(
 		to > model.MaxExtentBytes {
 		return nil, model.Errorf(model.CodeInvalidArgument, op, "there is no such record of volume %d", id)
 	}
-	names, err := v.fs.List(files.QuarantineDir)
-	if files.IgnoreMissing(err) != nil {
+	names, err := files.ListIfExists(v.fs, files.QuarantineDir)
+	if err != nil {
 		return nil, files.Unavailable(err, op, "%s/ cannot be listed", files.QuarantineDir)
 	}
 	var copies []string

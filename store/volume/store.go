@@ -183,11 +183,10 @@ func (v *Store) Bytes() int64 {
 func (v *Store) Close() error {
 	var errs []error
 	for _, s := range v.States() {
-		vol, err := v.find("close volumes", s.ID)
+		vol, err := v.locked("close volumes", s.ID)
 		if err != nil {
 			continue
 		}
-		vol.work.Lock()
 		w := vol.writer
 		vol.work.Unlock()
 		if w != nil {

@@ -201,12 +201,10 @@ func (r *Repair) forget(now time.Time) {
 	})
 	maps.DeleteFunc(r.granted, func(id uint64, _ []grant) bool { return !r.job(id).Active() })
 	maps.DeleteFunc(r.budgets, func(id uint64, _ pace.Bucket) bool { return !r.job(id).Active() })
-	for key, x := range r.failed {
-		if m := r.rows[key.Volume].MemberOn(key.Node); m == nil || m.Verified && !x.check ||
-			now.After(x.until.Add(failureKept)) {
-			delete(r.failed, key)
-		}
-	}
+	maps.DeleteFunc(r.failed, func(key replication.Copy, x *failure) bool {
+		m := r.rows[key.Volume].MemberOn(key.Node)
+		return m == nil || m.Verified && !x.check || now.After(x.until.Add(failureKept))
+	})
 	r.forgetUnread(now)
 	maps.DeleteFunc(r.verified, func(_ replication.Copy, x verifiedCopy) bool {
 		return now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick

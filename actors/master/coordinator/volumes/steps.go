@@ -84,12 +84,11 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 // open orders the followers to open the volume, then the primary, which needs them as soon as it takes writes.
 func (k *Keeper) open(ctx *runtime.Context, s *step) {
 	s.waiting = slices.Clone(s.action.Replicas[1:])
+	for _, node := range s.waiting {
+		k.openOn(ctx, s, node)
+	}
 	if len(s.waiting) == 0 {
 		k.openPrimary(ctx, s)
-	} else {
-		for _, node := range s.waiting {
-			k.openOn(ctx, s, node)
-		}
 	}
 	ctx.After(openTimeout, stepDue{s.action.Volume})
 }
