@@ -53,7 +53,7 @@ func TakeOver(fs vfs.FS, random io.Reader, apply bool) (_ *Takeover, err error) 
 	if !apply {
 		return t, nil
 	}
-	if t.Fork, err = recovery.NewFork("take over", random); err != nil {
+	if t.Fork, err = recovery.NewFork("take over", datadir.ForkOfTakeover, random); err != nil {
 		return nil, err
 	}
 	return t, dir.UpdateNode(func(n *datadir.NodeFile) {
@@ -71,11 +71,7 @@ func (t *Takeover) read(dir *datadir.Dir, apply bool) error {
 		return model.Errorf(model.CodeConflict, op,
 			"this node has not joined a cluster yet; there is nothing to take over")
 	case node.SupersededBy != 0:
-		return model.Errorf(model.CodeConflict, op,
-			"generation %d of this cluster is there already, without this node. If it was recovered or restored, "+
-				"`tiercel recover --worker` keeps the volumes here; "+
-				"if it was taken over, start this node with --join to set its data aside and join that",
-			node.SupersededBy)
+		return model.Errorf(model.CodeConflict, op, "%s", node.SupersededError().Message)
 	}
 	end, err := recovery.ReadLog(op, dir.FS, node, !apply)
 	if err != nil {

@@ -48,7 +48,8 @@ func (s *s3Signer) sign(host string, q request) (target, header string) {
 	path, query, _ := strings.Cut(q.path, "?")
 	signature := func(rest string) string {
 		canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\n" + rest + "\n" + payload
-		return hex.EncodeToString(s.sum("AWS4-HMAC-SHA256\n" + now + "\n" + s.scope + "\n" + sha256Hex([]byte(canonical))))
+		digest := sha256Hex([]byte(canonical))
+		return hex.EncodeToString(s.sum("AWS4-HMAC-SHA256\n" + now + "\n" + s.scope + "\n" + digest))
 	}
 	if s.presign {
 		query = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + url.QueryEscape("tiercel/"+s.scope) +

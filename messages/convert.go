@@ -2,6 +2,7 @@ package messages
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -115,6 +116,12 @@ func StateName(s WorkerState) string {
 		return "left"
 	}
 	return "unknown"
+}
+
+// OnlyOn reports whether a node has the only verified copy of content in use.
+func (x *VolumeRow) OnlyOn(node string) bool {
+	return x.GetLiveBytes() != 0 && x.MemberOn(node) != nil &&
+		!slices.ContainsFunc(x.Members, func(m *VolumeMember) bool { return m.Node != node && m.Verified })
 }
 
 // MemberOn returns the copy of a volume that a node holds; nil if it is no member, or the row is nil.

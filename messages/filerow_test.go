@@ -2,18 +2,20 @@ package messages_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
-	"tiercel/messages/messagetest"
 )
 
 func FuzzUnmarshalRow(f *testing.F) {
-	full := &messages.FileRow{}
-	messagetest.Fill(full.ProtoReflect(), "text", 7, 3)
+	full := &messages.FileRow{
+		Version: 7, Crc32C: 9, Extents: []*messages.Extent{{Volume: 1}, {Volume: 2}}, ContentType: "text/plain",
+		Meta: map[string]string{"a": "1", "b": strings.Repeat("x", 300)}, TierAsked: 2, ChargedBytes: 5,
+	}
 	for _, row := range []*messages.FileRow{full, {Version: 1}, {Meta: map[string]string{"": "", "é": "x"}}} {
 		encoded, err := messages.MarshalDeterministic(row)
 		require.NoError(f, err)

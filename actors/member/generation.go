@@ -2,7 +2,6 @@ package member
 
 import (
 	"tiercel/actors/runtime"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 )
@@ -10,14 +9,13 @@ import (
 // adopted is the outcome of newer: what node.yaml says about a higher generation now.
 type adopted struct {
 	generation uint64
-	node       string // that runs in this generation
-	holder     bool   // this node has a log of the older generation
+	holder     bool // this node has a log of the older generation
 	err        error
 }
 
 // newer reports whether another node runs in a higher generation than this one, and starts to adopt that generation. A
 // node with a log ends, because its log may be a fork. A node that only stores volumes continues in the new generation.
-func (m *Member) newer(ctx *runtime.Context, generation uint64, node string) bool {
+func (m *Member) newer(ctx *runtime.Context, generation uint64, fork string) bool {
 	if generation <= m.cfg.Identity().Generation {
 		return false
 	}
@@ -31,13 +29,13 @@ func (m *Member) newer(ctx *runtime.Context, generation uint64, node string) boo
 		if err == nil {
 			err = update(func(n *datadir.NodeFile) {
 				if holder {
-					n.SupersededBy = max(n.SupersededBy, generation)
-				} else {
-					n.Generation = max(n.Generation, generation)
+					n.Supersede(generation, fork)
+				} else if generation > n.Generation {
+					n.Generation, n.Fork = generation, fork
 				}
 			})
 		}
-		return &adopted{generation: generation, node: node, holder: holder, err: err}
+		return &adopted{generation: generation, holder: holder, err: err}
 	})
 	return true
 }
@@ -47,7 +45,7 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 	case a.err != nil:
 		ctx.Runtime().Halt(a.err)
 	case a.holder:
-		ctx.Runtime().Halt(superseded(a.generation, a.node))
+		ctx.Runtime().Halt(m.cfg.Identity().SupersededError())
 	default:
 		m.adopting = 0
 		ctx.Log().Warn("the cluster was taken over by hand; this node continues in the new generation",
@@ -56,16 +54,6 @@ func (m *Member) onAdopted(ctx *runtime.Context, a *adopted) {
 			m.greetAll(ctx)
 		}
 	}
-}
-
-func superseded(generation uint64, node string) error {
-	return model.Errorf(model.CodeStaleEpoch, "join",
-		"%s is at generation %d: the cluster was taken over, recovered or restored while this node was offline. "+
-			"After `tiercel recover` or `tiercel restore`, run `tiercel recover --worker` on this directory before "+
-			"this node restarts, to keep its volumes in use. "+
-			"After `tiercel takeover`, restart this node with --join: it moves its data, volumes included, "+
-			"to quarantine/ and joins as a new node. No command undoes that",
-		node, generation)
 }
 
 // clusterOf returns the cluster id in a master's announcement, or "" if it has none.

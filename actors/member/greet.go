@@ -34,7 +34,7 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 		ctx.Runtime().Halt(stale(&id))
 		return
 	case id.SupersededBy != 0:
-		ctx.Runtime().Halt(superseded(id.SupersededBy, "another node"))
+		ctx.Runtime().Halt(id.SupersededError())
 		return
 	case id.RefusedAddress != "" && id.RefusedAddress == own:
 		ctx.Runtime().Halt(foundedByMistake("another cluster expected one of its nodes at this address, " + own))
@@ -129,7 +129,7 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 		m.refused(ctx, r, err)
 		return
 	}
-	if r.ClusterId == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.Generation, r.Node) {
+	if r.ClusterId == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.Generation, r.Fork) {
 		return
 	}
 	if p := m.recordPeer(ctx, r.Node, r.Address, r.Incarnation, 0); p != nil && r.Incarnation == p.incarnation {

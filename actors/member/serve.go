@@ -215,7 +215,7 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 	}
 	epoch := model.Epoch{Generation: r.EpochGeneration, Term: r.EpochTerm}
 	if epoch.Less(m.epoch()) ||
-		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Node) {
+		clusterOf(r) == string(m.cfg.Identity().ClusterID) && m.newer(ctx, r.EpochGeneration, r.Cluster.GetFork()) {
 		return
 	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node

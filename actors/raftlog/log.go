@@ -200,7 +200,7 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 	case *messages.StandbyMatch:
 		ctx.Reply(l.standby.message())
 	case *messages.Superseded:
-		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Node)
+		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Fork)
 	case *supersededNoted:
 		l.onSupersededNoted(ctx, m)
 	case retryDisk:

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -101,7 +102,7 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 		})
 		return
 	case m.Generation > id.Generation:
-		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Node)
+		l.onSuperseded(ctx, m.ClusterId, m.Generation, "")
 		return
 	}
 	l.peers.nodes[m.From] = model.NodeID(m.Node)
@@ -188,30 +189,20 @@ func (l *Log) stepRaft(m *raftpb.Message) {
 
 // onSuperseded stops this process if it is a member of the log and sees a higher generation: the cluster was taken over
 // while this node was offline, and its log may be a fork.
-func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, node string) {
+func (l *Log) onSuperseded(ctx *runtime.Context, cluster string, generation uint64, fork string) {
 	id := l.cfg.Identity()
 	if cluster != string(id.ClusterID) || generation <= id.Generation || !logconf.Contains(l.conf, l.cfg.RaftID) {
 		return
 	}
 	update := l.cfg.UpdateNode
 	ctx.Offload(func() any {
-		return &supersededNoted{
-			generation: generation, node: node,
-			err: update(func(n *datadir.NodeFile) { n.SupersededBy = max(n.SupersededBy, generation) }),
-		}
+		return &supersededNoted{update(func(n *datadir.NodeFile) { n.Supersede(generation, fork) })}
 	})
 }
 
 // supersededNoted is the outcome of recording the higher generation in node.yaml.
-type supersededNoted struct {
-	generation uint64
-	node       string
-	err        error
-}
+type supersededNoted struct{ err error }
 
 func (l *Log) onSupersededNoted(ctx *runtime.Context, m *supersededNoted) {
-	ctx.Runtime().Halt(model.Errorf(model.CodeStaleEpoch, "join log",
-		"%s is at generation %d: the cluster was taken over while this node was offline (recording this: %v). "+
-			"Restart this node with --join to move its data to quarantine/ and join as a new node", m.node,
-		m.generation, m.err))
+	ctx.Runtime().Halt(cmp.Or[error](m.err, l.cfg.Identity().SupersededError()))
 }

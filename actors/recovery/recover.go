@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
 
@@ -129,7 +130,7 @@ func (s *sources) recover(opt Options) error {
 		return model.Errorf(model.CodeConflict, s.op,
 			"%s is of cluster %s, and the catalog of cluster %s", s.dirs[0].name, id, report.ClusterID)
 	}
-	fork, err := NewFork(s.op, opt.Random)
+	fork, err := NewFork(s.op, datadir.ForkOfRecovery, opt.Random)
 	if err != nil {
 		return err
 	}
@@ -173,12 +174,12 @@ func (s *sources) nextGeneration(known uint64) uint64 {
 }
 
 // NewFork draws the id of a fork, which tells two recoveries or take-overs of one generation apart.
-func NewFork(op string, random io.Reader) (string, error) {
+func NewFork(op, prefix string, random io.Reader) (string, error) {
 	var raw [8]byte
 	if _, err := io.ReadFull(random, raw[:]); err != nil {
 		return "", model.Errorf(model.CodeUnavailable, op, "no random numbers for the fork's id: %w", err)
 	}
-	return "f-" + hex.EncodeToString(raw[:]), nil
+	return prefix + hex.EncodeToString(raw[:]), nil
 }
 
 // text returns an error without operation and code, for people.

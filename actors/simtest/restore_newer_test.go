@@ -19,6 +19,17 @@ import (
 // restore stops all hosts, makes workers of them, and starts a new host from a backup. It returns the stopped hosts.
 func (p *probe) restore(file recovery.Dir) (old []*host) {
 	p.t.Helper()
+	return p.restoreCatalog(file, func(old []*host) {
+		opt := p.story.recoverOptions(old[0], true)
+		opt.DiscardLog = true
+		_, err := recovery.AsWorker(opt)
+		require.NoError(p.t, err)
+	})
+}
+
+// restoreCatalog stops all hosts, passes them to prepare, and starts a new host from a backup.
+func (p *probe) restoreCatalog(file recovery.Dir, prepare func(old []*host)) (old []*host) {
+	p.t.Helper()
 	old = slices.Clone(p.story.hosts)
 	for _, h := range old {
 		if !h.gone {
@@ -32,10 +43,7 @@ func (p *probe) restore(file recovery.Dir) (old []*host) {
 		Now: p.story.world.Now(), RaiseVersion: true,
 	})
 	require.NoError(p.t, err)
-	opt := p.story.recoverOptions(old[0], true)
-	opt.DiscardLog = true
-	_, err = recovery.AsWorker(opt)
-	require.NoError(p.t, err)
+	prepare(old)
 	p.story.params.Nodes = max(2, p.story.params.Nodes) // a single node does not look for others
 	p.host = p.story.addHostWith(disk)
 	p.waitReady()
@@ -84,6 +92,27 @@ func TestStory_ARestoreKeepsNewerFilesUnderLostAndFound(t *testing.T) {
 		}
 		require.Empty(t, p.story.bad)
 	}
+}
+
+// A supervisor restarts a node within seconds, before its operator can run `recover --worker`.
+func TestStory_RestartsDoNotQuarantineTheVolumesOfARestoredCluster(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 1510, Nodes: 1, Still: true})
+	want := p.mixed(4)
+	disk := p.restoreCatalog(p.backup(), func([]*host) {})[0].node.FS()
+	for range 3 {
+		h := p.story.addHostWith(disk)
+		require.True(t, p.story.world.RunUntil(func() bool { return !h.node.Up() }, 30*time.Second), p.story.state())
+		require.ErrorContains(t, h.node.Halted(), "tiercel recover --worker")
+		h.turnOff(false)
+		h.gone, disk = true, h.node.FS()
+	}
+	_, err := recovery.AsWorker(recovery.Options{
+		Dirs: []recovery.Dir{{Name: "old", FS: disk}}, Random: randomReader{p.story.random}, Apply: true,
+	})
+	require.NoError(t, err)
+	p.story.addHostWith(disk)
+	p.scanned()
+	p.requireAll(want)
 }
 
 // One replica stops early, so its copies are short. It joins first, and the others much later.

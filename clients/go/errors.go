@@ -209,6 +209,9 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 		for name, value := range wire.Error.Details {
 			_ = e.With(name, value)
 		}
+	case resp.Header.Get("X-Amz-Request-Id") != "":
+		e.Code = codeOfStatus(resp.StatusCode)
+		e.Message = fmt.Sprintf("%s is an S3 endpoint; use the node's HTTP address (--http)", k.server)
 	default:
 		e.Code = codeOfStatus(resp.StatusCode)
 		e.Message = fmt.Sprintf("the answer was %q, not in the form of Tiercel's API; is %s a Tiercel server?",

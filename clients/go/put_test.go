@@ -3,6 +3,7 @@ package tiercel
 import (
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -115,4 +116,16 @@ func TestUploadFile_RefusesAFileWithoutATrueSize(t *testing.T) {
 			require.NoError(t, f.Close())
 		}
 	}
+}
+
+func TestPut_RecognizesTheS3Port(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("x-amz-request-id", "1")
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer s.Close()
+	c, err := New(Options{Server: s.URL})
+	require.NoError(t, err)
+	_, err = c.Put(t.Context(), "/x", BytesSource(nil), PutOptions{})
+	assert.ErrorContains(t, err, "is an S3 endpoint")
 }

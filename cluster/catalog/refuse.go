@@ -121,7 +121,7 @@ var refusals = map[reason]refusal{
 	"worker_state": {model.CodeConflict, "the worker {node} is {state}"},
 	"sole_holder": {model.CodeConflict,
 		"the worker {node} holds the only verified copy of {volumes} volumes ({live_bytes} bytes in use); " +
-			"drain it first, or force it and lose them"},
+			"start and drain it first, or force it and lose them"},
 	"followers_behind": {model.CodeConflict,
 		"the worker {node} is the primary of {volumes} open volumes whose other copies may be behind; " +
 			"drain it first, or stop it and wait until it is unreachable and they are sealed, or force it and lose " +

@@ -202,7 +202,7 @@ func (c *Catalog) removeWorker(e entry, remove *messages.RemoveWorker) *messages
 	alone, live, ahead := 0, int64(0), 0
 	for _, id := range c.order {
 		row := c.volumes[id].row
-		if soleHolder(row, node) {
+		if row.OnlyOn(node) {
 			alone++
 			live += row.LiveBytes
 		}
@@ -231,22 +231,6 @@ func (c *Catalog) leave(e entry, node, cause string) {
 		}
 	}
 	c.relabel() // this worker may have been the reason why others kept their datacenter
-}
-
-// soleHolder reports whether a node has the only verified copy of content in use.
-func soleHolder(row *messages.VolumeRow, node string) bool {
-	if row.LiveBytes == 0 {
-		return false
-	}
-	holds := false
-	for _, m := range row.Members {
-		if m.Node == node {
-			holds = true
-		} else if m.Verified {
-			return false
-		}
-	}
-	return holds
 }
 
 // dropLeft removes members that have left from a volume. An open volume keeps them until it is sealed, because only the

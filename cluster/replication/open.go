@@ -56,6 +56,23 @@ func (p *planner) openOnDraining() {
 	}
 }
 
+// strandedOnDraining keeps the drain of a dead worker active while that worker has the only copy of some content. The
+// operator would otherwise conclude that its disk can be erased.
+func (p *planner) strandedOnDraining() {
+	for _, node := range p.nodes {
+		if w := p.workers[node]; !w.Draining || w.State != messages.WorkerState_DECOMMISSIONED {
+			continue
+		}
+		for _, row := range p.in.Rows {
+			if r := drainReason(node); row.OnlyOn(node) {
+				p.noteWork(r.key, r.cause, row.Id, 0)
+				p.block(r.key, fmt.Sprintf("worker %s is down and has the only copy of some files; start it, "+
+					"or see 'tiercel replication files'", node))
+			}
+		}
+	}
+}
+
 // openToAdapt counts open volumes with more or fewer copies than their tier wants as work that is left. cluster/volumes
 // replaces and seals them, and then their copies are adapted. Without this the job would end too early, and a second
 // one would follow for the same change.

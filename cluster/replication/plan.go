@@ -22,6 +22,7 @@ func plan(in Input, ahead int) Output {
 	}
 	p.rebalance()
 	p.openOnDraining()
+	p.strandedOnDraining()
 	p.openToAdapt()
 	for _, d := range p.uncheckedRemovals {
 		p.check(d)

@@ -62,7 +62,7 @@ func (p *planner) best(t model.Tier) (members []string, judged []placement.Evalu
 		why = fmt.Sprintf("the %s tier needs workers on %d separate hosts, but only %d of %d workers can be used%s",
 			t.Name(), least, len(members), p.present, placement.Refusals(judged))
 		if slices.ContainsFunc(judged, func(j placement.Evaluation) bool { return j.Refusal == placement.SameHost }) {
-			why += "; for a local test, restart each node with its own --host"
+			why += "; add a worker on another host or, for a local test, restart each node with its own --host"
 		}
 		return nil, judged, why
 	}

@@ -52,7 +52,7 @@ func Open(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
 // Then it changes nothing, so that people can see what is missing.
 func OpenToStart(fsys vfs.FS, random io.Reader, joins bool) (*Dir, error) {
 	return openDir(fsys, random, joins, func(n NodeFile) error {
-		if n.SupersededBy != 0 && joins {
+		if n.Abandoned && joins {
 			return nil // all data will be quarantined
 		}
 		if n.GaveUpLog != "" {

@@ -172,7 +172,7 @@ func TestOpenToStart_WhatIsNotLostStarts(t *testing.T) {
 			require.NoError(t, smallSnapshot(fsys, snapshot.FirstIndex))
 		}},
 		{"a voter whose data is to be quarantined", func(t *testing.T, fsys vfs.FS) {
-			lived(t, fsys, func(n *NodeFile) { n.HeldLog, n.SupersededBy = true, 9 })
+			lived(t, fsys, func(n *NodeFile) { n.HeldLog, n.SupersededBy, n.Abandoned = true, 9, true })
 			gone(t, fsys, "log", "snapshots")
 			require.NoError(t, fsys.MkdirAll("log"))
 			require.NoError(t, fsys.MkdirAll("snapshots"))

@@ -43,7 +43,8 @@ type NodeFile struct {
 	// Peers has addresses (host:port) at which other nodes were heard last. The next start tries them; they may be out
 	// of date.
 	Peers []string `yaml:"peers,omitempty"`
-	// Fork and TakenOverAt are set by a take-over. For log entries up to that index this node counts as the only voter.
+	// Fork is the id of Generation, if known. TakenOverAt is set by a takeover: for log entries up to that index this
+	// node counts as the only voter.
 	Fork        string `yaml:"fork,omitempty"`
 	TakenOverAt uint64 `yaml:"taken_over_at,omitempty"`
 	// Superseded has the Raft ids of the members that the take-over left behind.
@@ -53,6 +54,8 @@ type NodeFile struct {
 	HeldLog bool `yaml:"held_log,omitempty"`
 	// SupersededBy is the higher generation that this node has met, or 0. The node must not start again with its log.
 	SupersededBy uint64 `yaml:"superseded_by,omitempty"`
+	// Abandoned is true if that generation is known to come from a takeover, which has no use for this node's volumes.
+	Abandoned bool `yaml:"abandoned,omitempty"`
 	// StaleAt is set when this directory was refused as a copy or an old backup, because its node had been started more
 	// often elsewhere: it is that number of starts. Later starts of this directory do not make it newer.
 	StaleAt uint64 `yaml:"stale_at,omitempty"`
@@ -87,6 +90,9 @@ func (n NodeFile) checksum() string {
 	}
 	if n.HeldLog {
 		text += " held"
+	}
+	if n.Abandoned {
+		text += " abandoned"
 	}
 	if n.StaleAt != 0 {
 		text += fmt.Sprintf(" stale %d", n.StaleAt)
@@ -211,7 +217,7 @@ func (d *Dir) readNode(random io.Reader, joins bool) error {
 // countStart counts this start in node.yaml. If the cluster was taken over without this node, and the node shall join
 // again, it first sets the old data aside.
 func (d *Dir) countStart(random io.Reader, joins bool) error {
-	if d.node.SupersededBy != 0 && joins {
+	if d.node.Abandoned && joins {
 		if err := d.setAside(random); err != nil {
 			return err
 		}

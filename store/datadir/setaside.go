@@ -11,6 +11,33 @@ import (
 	"tiercel/store/vfs"
 )
 
+// The id of a fork begins with the command that created it.
+const (
+	ForkOfTakeover = "f-"
+	ForkOfRecovery = "r-" // recover or restore
+)
+
+// Supersede records that a node with a log has met a higher generation. fork is its id, or "" if that is unknown.
+func (n *NodeFile) Supersede(generation uint64, fork string) {
+	if generation > n.SupersededBy || generation == n.SupersededBy && fork != "" {
+		n.SupersededBy, n.Abandoned = generation, strings.HasPrefix(fork, ForkOfTakeover)
+	}
+}
+
+// SupersededError tells the operator of a superseded node what to do.
+func (n NodeFile) SupersededError() *model.Error {
+	if n.Abandoned {
+		return model.Errorf(model.CodeStaleEpoch, "join",
+			"the cluster was taken over without this node, and is at generation %d. Restart this node with --join: "+
+				"it moves its data, volumes included, to quarantine/ and joins as a new node", n.SupersededBy)
+	}
+	return model.Errorf(model.CodeStaleEpoch, "join",
+		"the cluster was recovered or restored without this node, and is at generation %d. Run 'tiercel recover "+
+			"--worker --data-dir DIR --yes' to keep this node's volumes in use, then start it with --join. "+
+			"If 'tiercel takeover' has removed this node, start it with an empty data directory instead",
+		n.SupersededBy)
+}
+
 // setAside moves the data of a node whose cluster was taken over without it to quarantine/superseded-<generation>-<raft
 // id>/, with its node.yaml and the reason. The directory then belongs to a new node, which joins. If it is interrupted,
 // the next start finds the old node.yaml and continues.
@@ -19,14 +46,10 @@ func (d *Dir) setAside(random io.Reader) error {
 	old := d.node
 	target := path.Join(files.QuarantineDir, fmt.Sprintf("superseded-%d-%016x", old.SupersededBy, old.RaftID))
 	text := fmt.Sprintf(
-		"%s was at generation %d of cluster %s, and met generation %d, which had continued without it: taken over,\n"+
-			"recovered or restored. Then it was started with --join, as a new node.\n"+
-			"This directory holds the log, the snapshots and the volumes of %s as they were; "+
-			"they may hold writes that the\n"+
-			"new generation does not have. Nothing here is used or deleted. "+
-			"Of a cluster that was recovered or restored,\n"+
-			"'tiercel recover --worker' before that start would have kept the volumes in use; "+
-			"no command puts them back.\n",
+		"%s was at generation %d of cluster %s, which was taken over without it as generation %d.\n"+
+			"It was then started with --join, as a new node.\n"+
+			"This directory holds the log, the snapshots and the volumes of %s. They may hold writes that the\n"+
+			"new generation does not have. Nothing here is used or deleted.\n",
 		old.NodeID, old.Generation, old.ClusterID, old.SupersededBy, old.NodeID)
 	if err := d.moveAside(op, target, text, old, files.LogDir, files.SnapshotsDir, files.VolumesDir); err != nil {
 		return err

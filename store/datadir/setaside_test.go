@@ -26,7 +26,10 @@ func superseded(fsys vfs.FS) (NodeFile, error) {
 			return NodeFile{}, err
 		}
 	}
-	if err := d.UpdateNode(func(n *NodeFile) { n.SupersededBy, n.Peers = 7, []string{"127.0.0.1:1"} }); err != nil {
+	if err := d.UpdateNode(func(n *NodeFile) {
+		n.Supersede(7, ForkOfTakeover+"1")
+		n.Peers = []string{"127.0.0.1:1"}
+	}); err != nil {
 		return NodeFile{}, err
 	}
 	return d.Identity(), d.Close()

@@ -11,7 +11,7 @@ import (
 	"tiercel/store/datadir"
 )
 
-func TestTellAside_WarnsOfWhatWasSetAsideAndHowItCouldHaveBeenKept(t *testing.T) {
+func TestWarnSetAside_NamesTheQuarantinedData(t *testing.T) {
 	var out bytes.Buffer
 	s := &serving{cfg: config.Server{DataDir: "/srv/t"}, log: slog.New(slog.NewTextHandler(&out, nil))}
 	s.warnSetAside(nil)
@@ -20,8 +20,7 @@ func TestTellAside_WarnsOfWhatWasSetAsideAndHowItCouldHaveBeenKept(t *testing.T)
 		Dir: "quarantine/superseded-2-1", Node: "n-1", Superseded: 2, Volumes: 3, Bytes: 4096,
 	})
 	for _, say := range []string{
-		"level=WARN", "dir=/srv/t/quarantine/superseded-2-1", "was=n-1", "volumes=3", "bytes=4096", "recover --worker",
-		"No command puts them back",
+		"level=WARN", "dir=/srv/t/quarantine/superseded-2-1", "was=n-1", "volumes=3", "bytes=4096", "taken over",
 	} {
 		assert.Contains(t, out.String(), say)
 	}

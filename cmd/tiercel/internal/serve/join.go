@@ -84,9 +84,7 @@ func (s *serving) warnSetAside(aside *datadir.Aside) {
 	if aside == nil {
 		return
 	}
-	s.log.Warn("this directory held a copy of the log, and its cluster has continued without it; --join set its data "+
-		"aside, and this is a new node. If the cluster was recovered or restored, 'tiercel recover --worker' before "+
-		"this start would have kept the volumes in use. No command puts them back; nothing was deleted",
+	s.log.Warn("the cluster was taken over without this node; its data is quarantined, and it joins as a new node",
 		"dir", filepath.Join(s.cfg.DataDir, aside.Dir), "was", aside.Node, "generation", aside.Superseded,
 		"volumes", aside.Volumes, "bytes", aside.Bytes)
 }

@@ -142,8 +142,8 @@ func (t *tally) summary(ctx context.Context) Summary {
 	}
 	switch {
 	case t.stopped != nil:
-		t.sum.Stopped = "the server cannot be reached; not everything was tried, and requests in progress may or may " +
-			"not have completed"
+		t.sum.Stopped = "the server cannot be reached or does not answer in time; not everything was tried, and " +
+			"requests in progress may have completed. 'tiercel status' shows whether writes are blocked"
 	case ctx.Err() != nil:
 		t.sum.Stopped = "interrupted; not everything was tried"
 	}
