@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"tiercel/internal/loadgen"
+
 	"github.com/valyala/fasthttp"
 )
 
@@ -82,22 +84,16 @@ func (a *appender) commit() {
 
 // runAppender measures group commit of records by as many writers as a loop has
 // connections, in a file of dir.
-func runAppender(dir string, size, writers int, warmUp, duration time.Duration) (m measurement, err error) {
+func runAppender(dir string, size, writers int, warmUp, duration time.Duration) (measurement, error) {
 	file, err := os.Create(filepath.Join(dir, "appender"))
 	if err != nil {
-		return m, fmt.Errorf("create the baseline's file: %w", err)
+		return measurement{}, fmt.Errorf("create the baseline's file: %w", err)
 	}
-	defer func() {
-		if closeErr := file.Close(); err == nil && closeErr != nil {
-			err = fmt.Errorf("close the baseline's file: %w", closeErr)
-		}
-	}()
 	a := &appender{file: file, wake: make(chan struct{}, 1)}
 	var committer sync.WaitGroup
 	committer.Go(a.commit)
-	record := make([]byte, size)
-	fillRandom(record, 2)
-	m, err = loop{
+	record := loadgen.Random(size)
+	m, err := loop{
 		name:        fmt.Sprintf("baseline: group commit alone, %s", sizeName(int64(size))),
 		connections: writers, warmUp: warmUp, duration: duration, sync: "fdatasync a batch",
 		op: func(*worker, uint64) (int64, string) {
@@ -109,7 +105,7 @@ func runAppender(dir string, size, writers int, warmUp, duration time.Duration) 
 	}.run()
 	close(a.wake)
 	committer.Wait()
-	return m, err
+	return m, errors.Join(err, file.Close())
 }
 
 // runSequential measures one writer that appends pieces of 8 MiB to a file in dir, and syncs after each.
@@ -118,8 +114,7 @@ func runSequential(dir string, duration time.Duration) (measurement, error) {
 	if err != nil {
 		return measurement{}, fmt.Errorf("create the baseline's file: %w", err)
 	}
-	piece := make([]byte, 8<<20)
-	fillRandom(piece, 2)
+	piece := loadgen.Random(8 << 20)
 	m, err := loop{
 		name: "baseline: one sequential writer, 8 MiB", connections: 1, duration: duration, sync: "fdatasync each",
 		op: func(*worker, uint64) (int64, string) {

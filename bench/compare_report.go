@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"tiercel/internal/loadgen"
 )
 
 // comparison is the result of one workload.
@@ -58,7 +60,7 @@ func compareRounds(w work, all []*contender) (comparison, error) {
 	c := comparison{Work: w.key, Name: w.name, Connections: w.connections}
 	for _, each := range all {
 		p := compared{Name: each.name, Path: each.path, Figures: make(map[string]comparedFigure)}
-		sum := measurement{Failures: make(map[string]uint64)}
+		sum := measurement{Tally: loadgen.Tally{Failures: make(map[string]uint64)}}
 		for _, m := range each.rounds {
 			for code, n := range m.Failures {
 				sum.Failures[code] += n

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"tiercel/internal/loadgen"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -107,7 +109,7 @@ func TestCompareRounds_PairsRoundsAndSaysWhatDiffers(t *testing.T) {
 	// The machine is twice as slow in some rounds; the ratio does not mind.
 	before := rounds("old", 100*us, 200*us, 100*us, 100*us, 200*us, 200*us, 100*us, 100*us, 100*us)
 	after := rounds("new", 50*us, 100*us, 50*us, 50*us, 100*us, 100*us, 50*us, 50*us, 500*us)
-	after.rounds[8] = measurement{Seconds: 1, Failures: map[string]uint64{"overloaded": 3}}
+	after.rounds[8] = measurement{Seconds: 1, Tally: loadgen.Tally{Failures: map[string]uint64{"overloaded": 3}}}
 	c, err := compareRounds(work{name: "PUT", connections: 2, files: 10}, []*contender{before, after})
 	require.NoError(t, err)
 	var out bytes.Buffer

@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"tiercel/internal/loadgen"
 )
 
 // directoryCommand times 'tiercel put' of a directory of small files: to a new path, and again unchanged.
@@ -46,8 +48,7 @@ func directoryCommand(ctx context.Context, w io.Writer, arguments []string) erro
 }
 
 func writeDirectory(dir string, files, size int) error {
-	content := make([]byte, size)
-	fillRandom(content, 1)
+	content := loadgen.Random(size)
 	err := os.Mkdir(dir, 0o777)
 	for i := 0; i < files && err == nil; i++ {
 		err = os.WriteFile(filepath.Join(dir, fmt.Sprint(i, ".bin")), content, 0o666)

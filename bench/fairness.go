@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"tiercel/internal/procs"
 )
 
 // fairnessRun measures one tenant alone and next to an abusive one, by turns on one server.
@@ -19,7 +23,7 @@ type fairnessRun struct {
 	uploads, idle, rounds int
 	duration              time.Duration
 	server                *server
-	victim, abuser        string // their Authorization lines
+	victim, abuser, watch string // Authorization lines of the tenants, and for the metrics
 }
 
 func fairnessCommand(w io.Writer, arguments []string) error {
@@ -34,9 +38,11 @@ func fairnessCommand(w io.Writer, arguments []string) error {
 	}
 	return inDirectory(r.dataDir, func(dir string) error {
 		tokens := filepath.Join(dir, "tokens.yaml")
-		for tenant, line := range map[string]*string{"victim": &r.victim, "abuser": &r.abuser} {
-			token, err := exec.Command(r.binary, "token", "create", "--file", tokens, "--name", tenant,
-				"--role", "read-write", "--tenant", tenant).Output()
+		for scope, line := range map[string]*string{
+			"--tenant=victim": &r.victim, "--tenant=abuser": &r.abuser, "--cluster": &r.watch,
+		} {
+			token, err := exec.Command(r.binary, "token", "create", "--file", tokens, "--name", rand.Text(),
+				"--role", "read-write", scope).Output()
 			if err != nil {
 				return fmt.Errorf("create a token: %w", err)
 			}
@@ -124,8 +130,7 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 			_ = c.Close() // nothing was to be stored
 		}
 		sending.Wait()
-		time.Sleep(time.Second) // the server drops the uploads
-		return err
+		return errors.Join(err, r.awaitUploads(0))
 	}
 	content := make([]byte, 200_000)
 	for i := range r.uploads {
@@ -138,7 +143,9 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 			filesRoute, i, r.server.http, r.abuser)
 		sending.Go(func() { _, _ = (&net.Buffers{head, content}).WriteTo(c) }) // stop reports a failure
 	}
-	time.Sleep(time.Second) // the uploads take their memory
+	if err := r.awaitUploads(r.uploads); err != nil {
+		return stop, err
+	}
 	for i := range r.idle {
 		// Several addresses, so that the limit for one address does not close half of them.
 		from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(2+i%4))}}
@@ -149,4 +156,17 @@ func (r *fairnessRun) abuse() (stop func() error, err error) {
 		idle = append(idle, c)
 	}
 	return stop, nil
+}
+
+// awaitUploads waits until the server has exactly n requests in flight, besides the one for its metrics.
+func (r *fairnessRun) awaitUploads(n int) error {
+	c, want := newConn(r.server.http, time.Minute), fmt.Appendf(nil, "\ntiercel_http_requests_in_flight %d\n", n+1)
+	defer c.close()
+	if !procs.Until(time.Minute, func() bool {
+		a, err := c.do(request{method: "GET", path: "/metrics", header: r.watch})
+		return err == nil && bytes.Contains(a.body, want)
+	}) {
+		return fmt.Errorf("the server does not have %d uploads in flight after a minute", n)
+	}
+	return nil
 }

@@ -1,42 +1,20 @@
 package main
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash"
 	"hash/crc32"
 	"io"
+	"math"
 	"time"
+
+	"tiercel/internal/loadgen"
 )
 
-// stream generates content of any length: a repeated random block, stamped with its offset. It keeps a checksum of the
-// bytes read.
-type stream struct {
-	block []byte
-	at    int64
-	sum   hash.Hash32
-}
-
-func newStream() *stream {
-	s := &stream{block: make([]byte, 1<<20), sum: crc32.New(castagnoli)}
-	fillRandom(s.block, 3)
-	return s
-}
-
-// Read never ends; the caller takes as much as it wants.
-func (s *stream) Read(p []byte) (int, error) {
-	within := s.at % int64(len(s.block))
-	if within == 0 {
-		binary.LittleEndian.PutUint64(s.block, uint64(s.at))
-	}
-	n := copy(p, s.block[within:])
-	s.at += int64(n)
-	s.sum.Write(p[:n])
-	return n, nil
-}
+// newStream returns content that does not end; the caller takes as much as it wants.
+func newStream() io.Reader { return loadgen.Content(0, math.MaxInt64) }
 
 // putStream stores size bytes of a stream as file n. open makes the stream.
-func putStream(s *fileSet, size int64, open func() *stream) operation {
+func putStream(s *fileSet, size int64, open func() io.Reader) operation {
 	return func(w *worker, n uint64) (int64, string) {
 		a, err := w.conn.do(request{method: "PUT", path: s.path(n), header: s.header(), stream: open(), size: size})
 		return size, failure(a, err, 201, 200)
@@ -68,10 +46,11 @@ func largeFileCommand(w io.Writer, arguments []string) error {
 
 // exchangeLargeFile stores one file, reads it back and compares checksums.
 func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, tier int) error {
-	set, sent, received := newFileSet("/bench/large/", 0, tier, 1), newStream(), crc32.New(castagnoli)
+	set, sent, received := newFileSet("/bench/large/", 0, tier, 1), crc32.New(castagnoli), crc32.New(castagnoli)
+	open := func() io.Reader { return io.TeeReader(newStream(), sent) }
 	var results []measurement
 	for _, l := range []loop{
-		{name: "put " + sizeName(size), sync: syncMode(tier), op: putStream(set, size, func() *stream { return sent })},
+		{name: "put " + sizeName(size), sync: syncMode(tier), op: putStream(set, size, open)},
 		{name: "get " + sizeName(size), sync: "–", op: getStream(set, size, received)},
 	} {
 		l.addr, l.server, l.connections, l.count, l.timeout = addr, server, 1, 1, time.Hour
@@ -81,8 +60,8 @@ func exchangeLargeFile(w io.Writer, addr string, server *process, size int64, ti
 		}
 		results = append(results, m)
 	}
-	if sent.sum.Sum32() != received.Sum32() {
-		return fmt.Errorf("the file came back with crc32c %08x, not %08x", received.Sum32(), sent.sum.Sum32())
+	if sent.Sum32() != received.Sum32() {
+		return fmt.Errorf("the file came back with crc32c %08x, not %08x", received.Sum32(), sent.Sum32())
 	}
 	fmt.Fprintf(w, "verified: crc32c %08x\n\n", received.Sum32())
 	return table(w, results)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/internal/latency"
+	"tiercel/internal/loadgen"
 )
 
 func (b *linkBench) fileSet(directory string) *fileSet {
@@ -52,7 +52,7 @@ func (b *linkBench) lag() error {
 	}
 	count := max(1, uint64(b.duration.Seconds()*float64(b.rate)))
 	receipts, watched := make(chan receipt, count), make(chan error)
-	var lags latency.Histogram
+	var lags loadgen.Histogram
 	go func() {
 		target := newConn(b.target.Nodes[0].HTTP, time.Minute)
 		defer target.close()

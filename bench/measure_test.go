@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"tiercel/internal/loadgen"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -58,10 +60,10 @@ func TestTable_StatesSyncErrorsAndWhatIsUnknown(t *testing.T) {
 	var out bytes.Buffer
 	require.NoError(t, table(&out, []measurement{
 		{
-			Name: "put 4 KiB", Sync: syncMode(1), Connections: 64, Seconds: 2, Operations: 1000, Moved: 8e6,
+			Name: "put 4 KiB", Sync: syncMode(1), Connections: 64, Seconds: 2, Operations: 1000,
 			P50: time.Millisecond, P99: 2 * time.Millisecond, P999: 3 * time.Millisecond,
 			ClientCPU: 10 * time.Millisecond, ServerCPU: 20 * time.Millisecond, ServerPeak: 64 << 20,
-			Failures: map[string]uint64{"overloaded": 2, "no_answer": 1},
+			Tally: loadgen.Tally{Moved: 8e6, Failures: map[string]uint64{"overloaded": 2, "no_answer": 1}},
 		},
 		{Name: "get 4 KiB", Sync: "–"},
 	}))

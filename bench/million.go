@@ -37,7 +37,7 @@ func millionCommand(w io.Writer, arguments []string) error {
 		if len(m.stored) == 0 {
 			return errors.New("nothing was stored")
 		}
-		fmt.Fprintf(w, "\nstored: %d files, %d failed\n", len(m.stored), m.failed())
+		fmt.Fprintf(w, "\nstored: %d files, %d failed\n", len(m.stored), m.Failed())
 		fmt.Fprintf(w, "server memory: %d MiB empty, %d MiB after, %d B a file\n", empty>>20, resident>>20,
 			(resident-empty)/int64(len(m.stored)))
 		if err := cmp.Or(s.stop(), restart(w, s, "a clean end", set, m.stored, empty)); err != nil {

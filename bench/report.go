@@ -17,14 +17,6 @@ func (m measurement) throughput() (operations, megabytes float64) {
 	return float64(m.Operations) / m.Seconds, float64(m.Moved) / 1e6 / m.Seconds
 }
 
-// failed counts operations whose answer was not right.
-func (m measurement) failed() (n uint64) {
-	for _, count := range m.Failures {
-		n += count
-	}
-	return n
-}
-
 // failureList is "code ×n" for each code, sorted, or a dash.
 func (m measurement) failureList() string {
 	var list []string

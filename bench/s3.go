@@ -121,7 +121,7 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 			if err := errors.Join(err, ctx.Err()); err != nil {
 				return last, err
 			}
-			if m.failed() > 0 || m.Operations == 0 {
+			if m.Failed() > 0 || m.Operations == 0 {
 				return last, fmt.Errorf("%s: %d operations, errors %s", title, m.Operations, m.failureList())
 			}
 			rate, _ := m.throughput()

@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"tiercel/internal/loadgen"
 )
 
 // s3Signer signs the requests of one connection with the key of a node without tokens (AWS Signature Version 4).
@@ -65,8 +67,7 @@ const s3PartBytes = 8 << 20
 
 // putInParts stores file n as a multipart upload, with one part in flight on each of conns.
 func putInParts(s *fileSet, parts int, conns []*conn) operation {
-	part := make([]byte, s3PartBytes)
-	fillRandom(part, 2)
+	part := loadgen.Random(s3PartBytes)
 	etag, complete := md5.Sum(part), []byte("<CompleteMultipartUpload>")
 	for i := range parts {
 		complete = fmt.Appendf(complete, "<Part><PartNumber>%d</PartNumber><ETag>%x</ETag></Part>", i+1, etag)
@@ -89,7 +90,7 @@ func putInParts(s *fileSet, parts int, conns []*conn) operation {
 			return s3PartBytes, failure(a, err, 200)
 		}
 		m, err := loop{conns: conns, first: 1, count: uint64(parts), op: send}.run()
-		if err != nil || m.failed() > 0 {
+		if err != nil || m.Failed() > 0 {
 			return 0, "parts: " + m.failureList()
 		}
 		a, err = w.conn.do(request{method: "POST", path: s.path(n) + "?uploadId=" + upload.ID, body: complete})

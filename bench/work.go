@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -43,15 +44,12 @@ func workKeys() []string {
 // worksByKey reads the list of --work.
 func worksByKey(list string) ([]work, error) {
 	var chosen []work
-next:
 	for key := range strings.SplitSeq(list, ",") {
-		for _, w := range works {
-			if w.key == strings.TrimSpace(key) {
-				chosen = append(chosen, w)
-				continue next
-			}
+		i := slices.Index(workKeys(), strings.TrimSpace(key))
+		if i < 0 {
+			return nil, fmt.Errorf("there is no workload %q", key)
 		}
-		return nil, fmt.Errorf("there is no workload %q", key)
+		chosen = append(chosen, works[i])
 	}
 	return chosen, nil
 }

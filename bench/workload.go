@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"strconv"
+
+	"tiercel/internal/loadgen"
 )
 
 // fileSet is a set of equally sized files under one prefix. Name and content derive from a file's number, so any file
@@ -25,20 +26,8 @@ type fileSet struct {
 
 // newFileSet makes the content that all files of the set share but for a stamp.
 func newFileSet(prefix string, size, tier, spread int) *fileSet {
-	s := &fileSet{
-		prefix: prefix, size: size, tier: tier, spread: max(spread, 1), block: make([]byte, size), route: filesRoute,
-	}
-	fillRandom(s.block, 1)
-	return s
-}
-
-// fillRandom fills b with bytes that do not compress.
-func fillRandom(b []byte, seed uint64) {
-	source := rand.NewPCG(seed, 0)
-	var word [8]byte
-	for len(b) > 0 {
-		binary.LittleEndian.PutUint64(word[:], source.Uint64())
-		b = b[copy(b, word[:]):]
+	return &fileSet{
+		prefix: prefix, size: size, tier: tier, spread: max(spread, 1), block: loadgen.Random(size), route: filesRoute,
 	}
 }
 

@@ -85,7 +85,7 @@ var layers = []layer{
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{
-			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency",
+			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
 			"internal/metrics", "internal/traces", "cmd",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
@@ -93,7 +93,7 @@ var layers = []layer{
 	{dir: "deploy/packages", outside: anyModule},
 	{dir: "deploy/helm/test", outside: anyModule},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
-	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule,
+	{dir: "bench", may: []string{"bench", "internal/version", "internal/loadgen", "internal/procs"}, outside: anyModule,
 		never: frameless},
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},

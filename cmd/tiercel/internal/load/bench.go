@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -31,6 +30,17 @@ func Workloads() []Workload { return []Workload{Put, Get, Mixed, Delete} }
 // mixedReads of every mixedReads+1 requests of Mixed are reads.
 const mixedReads = 3
 
+// pick returns what the next request of a workload does.
+func (w Workload) pick(random *rand.Rand) Workload {
+	switch {
+	case w != Mixed:
+		return w
+	case random.IntN(mixedReads+1) < mixedReads:
+		return Get
+	}
+	return Put
+}
+
 // spread is the number of directories for the files.
 const spread = 64
 
@@ -54,7 +64,6 @@ type Options struct {
 // bench is one run.
 type bench struct {
 	o           Options
-	block       []byte
 	connections []*connection
 	next        atomic.Uint64 // number of the next file to be stored
 	stored      []stored      // files to be read or deleted
@@ -69,7 +78,7 @@ type stored struct {
 // Run runs workloads one after the other, until a fatal error occurs or ctx ends. The report holds what was measured
 // until then.
 func Run(ctx context.Context, workloads []Workload, o Options) Report {
-	b := &bench{o: o, block: newBlock()}
+	b := &bench{o: o}
 	report := Report{Directory: o.Dir, SizeBytes: o.SizeBytes, Connections: o.Connections, Workloads: []Result{}}
 	defer b.close()
 	if err := b.connect(ctx); err != nil {
@@ -116,14 +125,13 @@ func (b *bench) extent(w Workload) string {
 func (b *bench) connect(ctx context.Context) error {
 	var group errgroup.Group
 	for i := range b.o.Connections {
-		c := &connection{bench: b, random: rand.New(rand.NewPCG(uint64(i), 1)), limits: ctx}
+		c := &connection{bench: b, random: rand.New(rand.NewPCG(uint64(i), 1))}
 		made, err := b.o.Connect(c.retried)
 		if err != nil {
 			return err
 		}
 		c.client = made
 		b.connections = append(b.connections, c)
-		c.begin()
 		group.Go(func() error {
 			_, _, err := made.Find(ctx, b.o.Dir+"nothing")
 			return err
@@ -167,53 +175,34 @@ func (b *bench) prepare(ctx context.Context, w Workload) error {
 		return nil
 	}
 	b.note("%s: storing %d files first, which is not measured", w, missing)
-	p := phase{limit: missing, keep: true, pick: func(*connection, int64) kind { return storing }}
-	outcome := b.run(ctx, p)
-	b.stored = append(b.stored, outcome.kept...)
-	if int64(len(outcome.kept)) == missing {
-		return nil
+	p := &phase{workload: Put, limit: missing, keep: true}
+	b.run(ctx, p)
+	b.stored = append(b.stored, p.kept...)
+	if int64(len(p.kept)) == missing || ctx.Err() != nil {
+		return ctx.Err()
 	}
-	if ctx.Err() != nil {
-		return errInterrupted
+	why := "no request was answered"
+	if p.fatal != nil {
+		why = tiercel.Message(p.fatal)
+	} else if failures := p.all.figures(p.elapsed).Errors; len(failures) > 0 {
+		why = failures[0].First // of the most frequent code
 	}
-	why := outcome.fatal
-	if why == nil {
-		why = outcome.kinds[storing].example()
-	}
-	return fmt.Errorf("%s: only %d of %d files could be stored beforehand: %s", w, len(outcome.kept), missing,
-		tiercel.Message(why))
+	return fmt.Errorf("%s: only %d of %d files could be stored beforehand: %s", w, len(p.kept), missing, why)
 }
-
-var errInterrupted = errors.New("interrupted")
 
 // measure runs one workload. It returns an error only if further workloads would fail, too.
 func (b *bench) measure(ctx context.Context, w Workload) (Result, error) {
-	p := phase{limit: b.limit(w), duration: b.o.Duration}
-	switch w {
-	case Put:
-		p.pick = func(*connection, int64) kind { return storing }
-	case Get:
-		p.pick = func(*connection, int64) kind { return fetching }
-	case Mixed:
-		p.pick = func(c *connection, _ int64) kind {
-			if c.random.IntN(mixedReads+1) < mixedReads {
-				return fetching
-			}
-			return storing
-		}
-	case Delete:
-		p.pick = func(*connection, int64) kind { return removing }
-	}
-	outcome := b.run(ctx, p)
+	p := &phase{workload: w, limit: b.limit(w), duration: b.o.Duration}
+	b.run(ctx, p)
+	result := p.result()
 	if w == Delete {
-		// Also forget the files whose deletion failed.
-		b.stored = b.stored[min(outcome.begun, int64(len(b.stored))):]
+		sent := p.all.Latency.Count() + p.all.Failed()
+		b.stored = b.stored[sent:] // also forget the files whose deletion failed
+		if b.o.Duration > 0 && int64(sent) == p.limit {
+			result.Note = fmt.Sprintf("ended when all %d files that were stored beforehand were deleted", p.limit)
+		}
 	}
-	result := outcome.result(w)
-	if w == Delete && b.o.Duration > 0 && outcome.begun >= p.limit {
-		result.Note = fmt.Sprintf("ended when all %d files that were stored beforehand were deleted", p.limit)
-	}
-	return result, outcome.fatal
+	return result, p.fatal
 }
 
 // path returns the path of a numbered file.

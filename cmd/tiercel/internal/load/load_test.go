@@ -2,11 +2,9 @@ package load
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -257,28 +255,4 @@ func TestRun_AnInterruptionWhileFilesAreStoredFirst(t *testing.T) {
 	r := Run(ctx, []Workload{Get}, options(s))
 	assert.Contains(t, r.Stopped, "interrupted")
 	assert.Empty(t, r.Workloads)
-}
-
-func TestContent_IsTheSameHoweverItIsReadAndDiffersByFile(t *testing.T) {
-	block := newBlock()
-	read := func(number uint64, size int64, wrap func(io.Reader) io.Reader) string {
-		r, err := source(block, number, size).Open()
-		require.NoError(t, err)
-		all, err := io.ReadAll(wrap(r))
-		require.NoError(t, err)
-		require.Len(t, all, int(size))
-		return string(all)
-	}
-	whole := func(r io.Reader) io.Reader { return r }
-	for _, size := range []int64{0, 1, stampBytes, stampBytes + 1, 2*blockBytes + 5} {
-		once := read(7, size, whole)
-		assert.True(t, once == read(7, size, iotest.HalfReader), size)
-		if size > 0 {
-			assert.False(t, once == read(8, size, whole), size)
-		}
-	}
-	long := read(7, 2*blockBytes, whole)
-	assert.False(t, long[:blockBytes] == long[blockBytes:], "a block is not like the next")
-	assert.NoError(t, iotest.TestReader(&content{block: block, number: 3, size: blockBytes + 100},
-		[]byte(read(3, blockBytes+100, whole))))
 }

@@ -1,41 +1,52 @@
 package load
 
 import (
+	"cmp"
 	"context"
+	"io"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
+	"tiercel/internal/loadgen"
 )
 
-// kind is what one request does.
-type kind int
+// codeUnfinished counts the requests that an interruption has cut off.
+const codeUnfinished = "unfinished"
 
-const (
-	storing kind = iota
-	fetching
-	removing
-	kinds
-)
-
-// phase is a stretch of load.
+// phase is one run of the closed loop, with its results.
 type phase struct {
+	workload Workload
 	limit    int64         // requests; zero: until duration
 	duration time.Duration // zero: until limit
 	keep     bool          // remember what was stored
-	pick     func(c *connection, number int64) kind
+
+	began   time.Time
+	running context.Context // no request, first or repeated, begins after its end
+	stop    func()          // ends running
+	elapsed time.Duration   // until the last answer
+
+	mu    sync.Mutex // guards the fields below, except for the counts of the loop
+	all   *tally
+	parts map[Workload]*tally // of Put, Get and Delete
+	kept  []stored
+	fatal error // an error that further requests would get, too
 }
 
-// outcome is the result of a phase.
-type outcome struct {
-	elapsed time.Duration // until the last answer
-	begun   int64
-	kinds   [kinds]tally
-	kept    []stored
-	fatal   error // an error that further requests would get, too
+// tally adds to the counts of the loop what only the client knows.
+type tally struct {
+	loadgen.Tally
+	verified   uint64
+	first      map[model.Code]error // of each code in Failures
+	retries    map[model.Code]uint64
+	waited     time.Duration         // between attempts, of all connections together
+	durability map[Durability]uint64 // the keys have no Writes
+}
+
+func newTally() *tally {
+	return &tally{first: map[model.Code]error{}, retries: map[model.Code]uint64{}, durability: map[Durability]uint64{}}
 }
 
 // connection is one client with one request in flight. One goroutine calls all its methods; retried is called through
@@ -45,150 +56,126 @@ type connection struct {
 	client *tiercel.Client
 	random *rand.Rand
 
-	limits  context.Context // no request, first or repeated, begins after its end
+	phase   *phase   // nil while it connects
+	present Workload // what the present request does: Put, Get or Delete
 	cancel  context.CancelFunc
 	gaveUp  error // why the present request was not repeated
-	present kind
-	kinds   [kinds]tally
-	kept    []stored
 }
 
-// begin resets the counts.
-func (c *connection) begin() {
-	c.kept = nil
-	for k := range c.kinds {
-		c.kinds[k] = newTally()
-	}
+// count applies a change to both tallies of the present request.
+func (c *connection) count(change func(*tally)) {
+	c.phase.mu.Lock()
+	defer c.phase.mu.Unlock()
+	change(c.phase.all)
+	change(c.phase.parts[c.present])
 }
 
 // retried is called before the client waits to retry. It cancels the request if the retry would begin after the phase
 // ends.
 func (c *connection) retried(err error, wait time.Duration) {
-	deadline, has := c.limits.Deadline()
-	if c.cancel != nil && (c.limits.Err() != nil || has && time.Now().Add(wait).After(deadline)) {
+	switch p := c.phase; {
+	case p == nil:
+	case p.running.Err() != nil || p.duration > 0 && time.Since(p.began)+wait > p.duration:
 		c.gaveUp = err
 		c.cancel()
-		return
+	default:
+		c.count(func(t *tally) {
+			t.retries[model.CodeOf(err)]++
+			t.waited += wait
+		})
 	}
-	c.kinds[c.present].retry(err, wait)
 }
 
 // run runs a phase until its time is over, its requests are done, or ctx ends.
-func (b *bench) run(ctx context.Context, p phase) outcome {
-	limits, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	if p.duration > 0 {
-		var release context.CancelFunc
-		limits, release = context.WithTimeout(limits, p.duration)
-		defer release()
-	}
+func (b *bench) run(ctx context.Context, p *phase) {
+	p.all, p.parts = newTally(), map[Workload]*tally{Put: newTally(), Get: newTally(), Delete: newTally()}
+	p.running, p.stop = context.WithCancel(ctx)
+	defer p.stop()
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
 	// After an interruption, let short requests finish so that their outcome is known. Cancel the rest after Grace.
-	defer context.AfterFunc(ctx, func() {
-		timer := time.NewTimer(b.o.Grace)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
-			cut()
-		case <-requests.Done():
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(b.o.Grace, cut) })()
+	loop := loadgen.Loop{Connections: len(b.connections), Count: uint64(p.limit)}
+	loop.Request = func(i int, n uint64) loadgen.Outcome { return b.connections[i].request(ctx, requests, p, n) }
+	p.began = time.Now()
+	p.elapsed = loop.Run(p.running, p.duration, &p.all.Tally)
+}
+
+// request sends one request, with retries. user ends on an interruption, and requests when all requests are cancelled.
+func (c *connection) request(user, requests context.Context, p *phase, n uint64) loadgen.Outcome {
+	ctx, cancel := context.WithCancel(requests)
+	defer cancel()
+	c.phase, c.present, c.cancel, c.gaveUp = p, p.workload.pick(c.random), cancel, nil
+	moved, err := c.do(ctx, n)
+	// After giving up, a new request would ignore Retry-After.
+	o := loadgen.Outcome{Moved: moved, Part: &p.parts[c.present].Tally, Last: c.gaveUp != nil}
+	switch {
+	case err == nil:
+		return o
+	case user.Err() != nil && ctx.Err() != nil:
+		o.Code = codeUnfinished
+		return o
+	case c.gaveUp != nil:
+		err = c.gaveUp
+	}
+	code := cmp.Or(model.CodeOf(err), model.CodeInternal)
+	c.count(func(t *tally) {
+		t.first[code] = cmp.Or(t.first[code], err)
+		if c.gaveUp == nil && isFatal(err) {
+			p.fatal = cmp.Or(p.fatal, err)
+			p.stop()
 		}
-	})()
-	var begun atomic.Int64
-	var fatal error
-	var once sync.Once
-	var group sync.WaitGroup
-	start := time.Now()
-	for _, c := range b.connections {
-		c.begin()
-		c.limits = limits
-		group.Go(func() {
-			for limits.Err() == nil {
-				n := begun.Add(1) - 1
-				if p.limit > 0 && n >= p.limit {
-					return
-				}
-				err := c.request(ctx, requests, p, n)
-				if c.gaveUp != nil {
-					return // a new request would ignore Retry-After
-				}
-				if err != nil && isFatal(err) {
-					once.Do(func() { fatal = err })
-					stop(err)
-				}
-			}
-		})
-	}
-	group.Wait()
-	o := outcome{elapsed: time.Since(start), begun: begun.Load(), fatal: fatal}
-	for k := range o.kinds {
-		o.kinds[k] = newTally()
-	}
-	for _, c := range b.connections {
-		o.kept = append(o.kept, c.kept...)
-		for k := range c.kinds {
-			o.kinds[k].add(&c.kinds[k])
-		}
-	}
+	})
+	o.Code = string(code)
 	return o
 }
 
-// request sends one request, with retries, and counts the result. user ends on an interruption, and requests when all
-// requests are cancelled. It returns an error only if the request failed without being cut short.
-func (c *connection) request(user, requests context.Context, p phase, n int64) error {
-	ctx, cancel := context.WithCancel(requests)
-	defer cancel()
-	c.present, c.cancel, c.gaveUp = p.pick(c, n), cancel, nil
-	t := &c.kinds[c.present]
-	begin := time.Now()
-	moved, err := c.do(ctx, p, n)
-	took := time.Since(begin)
-	switch {
-	case err == nil:
-		t.done(took, moved)
-		if c.present == fetching {
-			t.verified++
-		}
-	case user.Err() != nil && ctx.Err() != nil:
-		t.unfinished++
-	case c.gaveUp != nil:
-		t.fail(c.gaveUp)
-	default:
-		t.fail(err)
-		return err
-	}
-	return nil
-}
-
 // do makes the present request and returns the bytes of content that moved.
-func (c *connection) do(ctx context.Context, p phase, n int64) (int64, error) {
+func (c *connection) do(ctx context.Context, n uint64) (int64, error) {
 	b := c.bench
 	switch c.present {
-	case storing:
-		number := b.next.Add(1) - 1
-		receipt, err := c.client.Put(ctx, b.path(number), source(b.block, number, b.o.SizeBytes),
-			tiercel.PutOptions{Tier: b.o.Tier})
-		if err != nil {
-			return 0, err
-		}
-		c.kinds[storing].durability[durabilityOf(receipt.Tier)]++
-		if p.keep {
-			c.kept = append(c.kept, stored{number, receipt.ChecksumCRC32C})
-		}
-		return b.o.SizeBytes, nil
-	case fetching:
+	case Put:
+		return b.o.SizeBytes, c.store(ctx, b.next.Add(1)-1)
+	case Get:
 		return b.o.SizeBytes, c.fetch(ctx, b.stored[c.random.IntN(len(b.stored))])
 	default:
 		return 0, c.client.Delete(ctx, b.path(b.stored[n].number))
 	}
 }
 
+// store writes a file, and counts the durability in its receipt.
+func (c *connection) store(ctx context.Context, number uint64) error {
+	b := c.bench
+	source := tiercel.Source{Size: b.o.SizeBytes, Open: func() (io.ReadCloser, error) {
+		return io.NopCloser(loadgen.Content(number, b.o.SizeBytes)), nil
+	}}
+	receipt, err := c.client.Put(ctx, b.path(number), source, tiercel.PutOptions{Tier: b.o.Tier})
+	if err != nil {
+		return err
+	}
+	r := receipt.Tier
+	d := Durability{r.Asked, r.Achieved, r.CopiesWanted, r.CopiesDurable, r.LimitedBy, 0}
+	c.count(func(t *tally) { t.durability[d]++ })
+	if p := c.phase; p.keep {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.kept = append(p.kept, stored{number, receipt.ChecksumCRC32C})
+	}
+	return nil
+}
+
+// sink discards a download. The client computes its checksum.
+type sink struct{ io.Writer }
+
+// Restart does nothing. If the file was replaced, its checksum will not match.
+func (sink) Restart() error { return nil }
+
 // fetch reads a file. The client checks the body against the server's checksum, and fetch checks that checksum against
 // the write's receipt.
 func (c *connection) fetch(ctx context.Context, f stored) error {
 	b := c.bench
 	path := b.path(f.number)
-	info, err := c.client.Get(ctx, path, sink{}, tiercel.Resume{}, nil)
+	info, err := c.client.Get(ctx, path, sink{io.Discard}, tiercel.Resume{}, nil)
 	switch {
 	case err != nil:
 		return err
@@ -199,6 +186,7 @@ func (c *connection) fetch(ctx context.Context, f stored) error {
 		return model.Errorf(model.CodeCorrupt, "get "+path,
 			"the received content has the checksum %q, the stored content %q", info.ChecksumCRC32C, f.checksum)
 	}
+	c.count(func(t *tally) { t.verified++ })
 	return nil
 }
 

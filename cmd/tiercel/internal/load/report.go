@@ -100,46 +100,42 @@ func (r *Report) stop(ctx context.Context, err error) {
 	r.Stopped = tiercel.Message(err)
 }
 
-var kindNames = [kinds]string{storing: "put", fetching: "get", removing: "delete"}
-
 // result sums up a phase.
-func (o *outcome) result(w Workload) Result {
-	all := newTally()
-	var parts []Part
-	for k := range o.kinds {
-		if t := &o.kinds[k]; !t.empty() {
-			all.add(t)
-			parts = append(parts, Part{kindNames[k], t.figures(o.elapsed)})
+func (p *phase) result() Result {
+	r := Result{Workload: p.workload, Seconds: p.elapsed.Seconds(), Figures: p.all.figures(p.elapsed)}
+	for _, w := range []Workload{Put, Get, Delete} {
+		if t := p.parts[w]; t.Latency.Count()+t.Failed() > 0 {
+			r.Parts = append(r.Parts, Part{string(w), t.figures(p.elapsed)})
 		}
 	}
-	r := Result{Workload: w, Seconds: o.elapsed.Seconds(), Figures: all.figures(o.elapsed)}
-	if len(parts) > 1 {
-		r.Parts = parts
+	if len(r.Parts) == 1 {
+		r.Parts = nil
 	}
 	return r
 }
 
 func (t *tally) figures(elapsed time.Duration) Figures {
 	f := Figures{
-		Requests: t.latency.Count(), MovedBytes: t.moved, WaitedSeconds: t.waited.Seconds(),
-		UnfinishedCount: t.unfinished, VerifiedReads: t.verified,
+		Requests: t.Latency.Count(), MovedBytes: t.Moved, WaitedSeconds: t.waited.Seconds(),
+		UnfinishedCount: t.Failures[codeUnfinished], VerifiedReads: t.verified,
 		Errors: []Failure{}, Retried: []Failure{}, Durability: []Durability{},
 		LatencyMs: Latency{
-			P50: ms(t.latency.Quantile(0.5)), P90: ms(t.latency.Quantile(0.9)), P99: ms(t.latency.Quantile(0.99)),
-			P999: ms(t.latency.Quantile(0.999)), Max: ms(t.latency.Max()),
+			P50: ms(t.Latency.Quantile(0.5)), P90: ms(t.Latency.Quantile(0.9)), P99: ms(t.Latency.Quantile(0.99)),
+			P999: ms(t.Latency.Quantile(0.999)), Max: ms(t.Latency.Max()),
 		},
 	}
 	if s := elapsed.Seconds(); s > 0 {
-		f.RequestsPerSecond, f.BytesPerSecond = float64(f.Requests)/s, float64(t.moved)/s
+		f.RequestsPerSecond, f.BytesPerSecond = float64(f.Requests)/s, float64(t.Moved)/s
 	}
-	for code, e := range t.failed {
-		f.Errors = append(f.Errors, Failure{code, e.count, tiercel.Message(e.first)})
+	for code, first := range t.first {
+		f.Errors = append(f.Errors, Failure{code, t.Failures[string(code)], tiercel.Message(first)})
 	}
 	for code, n := range t.retries {
 		f.Retried = append(f.Retried, Failure{Code: code, Count: n})
 	}
 	for d, n := range t.durability {
-		f.Durability = append(f.Durability, Durability{d.asked, d.achieved, d.wanted, d.durable, d.limitedBy, n})
+		d.Writes = n
+		f.Durability = append(f.Durability, d)
 	}
 	byCount := func(a, b Failure) int { return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(a.Code, b.Code)) }
 	slices.SortFunc(f.Errors, byCount)

@@ -1,4 +1,4 @@
-package latency
+package loadgen
 
 import (
 	"time"
@@ -6,8 +6,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// A histogram covers a nanosecond to a day, with two significant digits. It takes 40 KiB, so that each of a thousand
-// connections can have its own.
+// A histogram covers a nanosecond to a day, with two significant digits. It takes 40 KiB, however many samples.
 const (
 	lowest  = time.Nanosecond
 	longest = 24 * time.Hour
@@ -17,35 +16,21 @@ const (
 // MaxError is the largest relative error of a quantile. Quantiles are never too low.
 const MaxError = 0.01
 
-// Histogram counts durations. The zero value is empty. It is used by one goroutine.
+// Histogram counts every sample, as p99.9 requires. The zero value is empty. It is not safe for concurrent use.
 type Histogram struct {
 	counts *hdrhistogram.Histogram // nil: nothing was recorded
 	max    time.Duration
 }
 
-func (h *Histogram) ensure() {
-	if h.counts == nil {
-		h.counts = hdrhistogram.New(int64(lowest), int64(longest), digits)
-	}
-}
-
 // Record counts one duration: a negative one as zero, one of more than a day as a day.
 func (h *Histogram) Record(d time.Duration) {
 	d = min(max(d, 0), longest)
-	h.ensure()
+	if h.counts == nil {
+		h.counts = hdrhistogram.New(int64(lowest), int64(longest), digits)
+	}
 	// It fails only for values out of range.
 	_ = h.counts.RecordValue(int64(d))
 	h.max = max(h.max, d)
-}
-
-// Merge adds the counts of other.
-func (h *Histogram) Merge(other *Histogram) {
-	if other.counts == nil {
-		return
-	}
-	h.ensure()
-	h.counts.Merge(other.counts)
-	h.max = max(h.max, other.max)
 }
 
 // Count is how many durations were recorded.

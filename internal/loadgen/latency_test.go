@@ -1,4 +1,4 @@
-package latency
+package loadgen
 
 import (
 	"math/rand/v2"
@@ -11,18 +11,13 @@ import (
 
 func TestHistogram_QuantilesAreWithinTheStatedError(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var whole, half Histogram
+	var whole Histogram
 	var samples []time.Duration
-	for i := range 20_000 {
+	for range 20_000 {
 		d := time.Duration(random.ExpFloat64() * float64(time.Millisecond))
 		samples = append(samples, d)
-		if i%2 == 0 {
-			whole.Record(d)
-		} else {
-			half.Record(d)
-		}
+		whole.Record(d)
 	}
-	whole.Merge(&half)
 	assert.Equal(t, uint64(len(samples)), whole.Count())
 	sort.Slice(samples, func(i, j int) bool { return samples[i] < samples[j] })
 	for _, q := range []float64{0.001, 0.5, 0.9, 0.99, 0.999, 1} {
@@ -34,10 +29,8 @@ func TestHistogram_QuantilesAreWithinTheStatedError(t *testing.T) {
 }
 
 func TestHistogram_TakesWhatIsOutOfItsRangeAtTheEdge(t *testing.T) {
-	var h, empty Histogram
+	var h Histogram
 	assert.Zero(t, h.Quantile(0.5))
-	assert.Zero(t, h.Count())
-	h.Merge(&empty)
 	assert.Zero(t, h.Count())
 	h.Record(-time.Second)
 	assert.Zero(t, h.Quantile(1))
