@@ -1,9 +1,6 @@
 package httpapi
 
 import (
-	"errors"
-	"fmt"
-	"math"
 	"net"
 
 	"github.com/valyala/fasthttp"
@@ -25,39 +22,15 @@ func (s *Server) ServeProtocol(ln net.Listener, name string, p pipeline.Protocol
 		return []byte(response.String())
 	})
 	routes := s.env.ProtocolRoutes(name, p)
-	server := &fasthttp.Server{
-		Name: s.http.Name, HeaderReceived: s.headerReceived, Logger: s.http.Logger,
-		Handler: s.env.Traced(name,
-			func(ctx *fasthttp.RequestCtx) { s.env.Serve(ctx, routes[request.MethodIndex(ctx)]) }),
-		ExpectHandler: func(ctx *fasthttp.RequestCtx) int {
-			return s.env.Expect(ctx,
-				routes[request.MethodIndex(ctx)])
-		},
-		ErrorHandler: func(ctx *fasthttp.RequestCtx, err error) {
-			if e := connection.Unreadable(ctx, err); e != nil {
-				p.Reject(&ctx.Response, string(s.env.AppendRequestID(nil)), e)
-				routes[0].Metrics.Observe(ctx.Response.StatusCode(), 0) // its method is not known
-				routes[0].Metrics.CountXMLError(&ctx.Response)
-			}
-		},
-		StreamRequestBody: true, MaxRequestBodySize: math.MaxInt, DisablePreParseMultipartForm: true,
-		ReadBufferSize: s.http.ReadBufferSize, WriteBufferSize: s.http.WriteBufferSize, ReadTimeout: s.http.ReadTimeout,
-		IdleTimeout:        s.http.IdleTimeout,
-		MaxRequestsPerConn: s.http.MaxRequestsPerConn, Concurrency: s.http.Concurrency, NoDefaultContentType: true,
-		CloseOnShutdown: true, SecureErrorLogMessage: true, LazyRequestTime: true,
-	}
-	s.mu.Lock()
-	if s.stopped {
-		s.mu.Unlock()
-		return errors.Join(fmt.Errorf("serve %s: the server is already shut down", name), ln.Close())
-	}
-	s.listeners, s.others = append(s.listeners, own), append(s.others, server)
-	s.mu.Unlock()
-	go own.Recheck(s.env.Base)
-	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
-		return fmt.Errorf("serve %s on %s: %w", name, ln.Addr(), err)
-	}
-	return nil
+	serve := func(ctx *fasthttp.RequestCtx) { s.env.Serve(ctx, routes[request.MethodIndex(ctx)]) }
+	expect := func(ctx *fasthttp.RequestCtx) int { return s.env.Expect(ctx, routes[request.MethodIndex(ctx)]) }
+	return s.serve(name, own, s.newServer(s.env.Traced(name, serve), expect, func(ctx *fasthttp.RequestCtx, err error) {
+		if e := connection.Unreadable(ctx, err); e != nil {
+			p.Reject(&ctx.Response, string(s.env.AppendRequestID(nil)), e)
+			routes[0].Metrics.Observe(ctx.Response.StatusCode(), 0) // its method is not known
+			routes[0].Metrics.CountXMLError(&ctx.Response)
+		}
+	}))
 }
 
 // CountRefusal counts a request of another protocol that was refused as unauthenticated or permission_denied.

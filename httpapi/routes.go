@@ -15,7 +15,6 @@ import (
 	"tiercel/httpapi/request"
 	"tiercel/httpapi/scrape"
 	"tiercel/httpapi/uploads"
-	"tiercel/messages"
 )
 
 // declaration says what is served at a path, and who may call it.
@@ -82,9 +81,7 @@ func clusterRoutes() []declaration {
 		{"DELETE", "/cluster/workers/{id}/drain", request.NeedManage, admin.CancelDrain, nil},
 		{"POST", "/cluster/rebalance", request.NeedManage, admin.StartRebalance, json},
 		{"GET", "/cluster/rebalance", request.NeedWatch, admin.ListRebalances, nil},
-		{"POST", "/cluster/scrub", request.NeedManage,
-			admin.StartJob(func(limit uint64) messages.Headed { return &messages.StartScrub{BytesPerSecond: limit} }),
-			json},
+		{"POST", "/cluster/scrub", request.NeedManage, admin.StartScrub, json},
 		{"GET", "/cluster/jobs?kind&state", request.NeedWatch, admin.ListJobs, nil},
 		{"GET", "/cluster/jobs/{id}", request.NeedWatch, admin.ShowJob, nil},
 		{"POST", "/cluster/jobs/{id}/pause", request.NeedManage, admin.PauseJob, nil},

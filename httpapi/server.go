@@ -35,7 +35,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	listeners []*connection.Listener
-	others    []*fasthttp.Server // of other protocols
+	servers   []*fasthttp.Server // one for each listener
 	stopped   bool
 }
 
@@ -47,11 +47,18 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
-	handler := s.buildRouter()
-	s.http = &fasthttp.Server{
+	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
+	return s
+}
+
+// newServer returns the server of one protocol. All have the same limits.
+func (s *Server) newServer(
+	handler fasthttp.RequestHandler, expect func(*fasthttp.RequestCtx) int, malformed func(*fasthttp.RequestCtx, error),
+) *fasthttp.Server {
+	return &fasthttp.Server{
 		Name:           "tiercel",
 		HeaderReceived: s.headerReceived,
-		Handler:        handler, ErrorHandler: s.malformedRequest, ExpectHandler: s.expect,
+		Handler:        handler, ErrorHandler: malformed, ExpectHandler: expect,
 		Logger: serverLog{s.env.Config.Logger},
 
 		// A body goes to the handler as it arrives, up to 8 KiB of it before the
@@ -72,7 +79,6 @@ func New(cfg Config, gw Gateway) *Server {
 		SecureErrorLogMessage: true,
 		LazyRequestTime:       true,
 	}
-	return s
 }
 
 // headerReceived gives the first bytes of a body, which are read before the handler runs, the
@@ -87,17 +93,21 @@ func (s *Server) headerReceived(h *fasthttp.RequestHeader) (c fasthttp.RequestCo
 // Serve accepts connections on ln until Shutdown, then returns nil. It may be
 // called for several listeners; with Config.TLS they speak it.
 func (s *Server) Serve(ln net.Listener) error {
-	own := connection.NewListener(ln, &s.env.Config, s.env.Meters, s.refusedConnection)
+	return s.serve("http", connection.NewListener(ln, &s.env.Config, s.env.Meters, s.refusedConnection), s.http)
+}
+
+// serve runs the server of a protocol on a listener.
+func (s *Server) serve(name string, own *connection.Listener, server *fasthttp.Server) error {
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
-		return errors.Join(errors.New("serve http: the server is already shut down"), ln.Close())
+		return errors.Join(fmt.Errorf("serve %s: the server is already shut down", name), own.Close())
 	}
-	s.listeners = append(s.listeners, own)
+	s.listeners, s.servers = append(s.listeners, own), append(s.servers, server)
 	s.mu.Unlock()
 	go own.Recheck(s.env.Base)
-	if err := s.http.Serve(own.Secured(s.badRequest)); err != nil {
-		return fmt.Errorf("serve http on %s: %w", ln.Addr(), err)
+	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
+		return fmt.Errorf("serve %s on %s: %w", name, own.Addr(), err)
 	}
 	return nil
 }
@@ -107,7 +117,7 @@ func (s *Server) Serve(ln net.Listener) error {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.stopped = true
-	listeners, others := s.listeners, s.others
+	listeners, servers := s.listeners, s.servers
 	s.mu.Unlock()
 	defer s.cancel()
 	var err error
@@ -115,8 +125,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		err = errors.Join(err, l.Close()) // including one that Serve has not started on yet
 		l.CloseConns(false)
 	}
-	for _, other := range append(others, s.http) {
-		err = errors.Join(err, other.ShutdownWithContext(ctx))
+	for _, server := range servers {
+		err = errors.Join(err, server.ShutdownWithContext(ctx))
 	}
 	if ctx.Err() == nil {
 		return err

@@ -28,10 +28,9 @@ func (c *Client) Backups(ctx context.Context) (api.BackupList, error) {
 
 // ReleaseBackup lets the cluster free the content that only this backup needs. It returns not_found for an unknown id.
 func (c *Client) ReleaseBackup(ctx context.Context, id uint64) error {
-	_, err := doJSON[struct{}](ctx, c, order{
+	return c.do(ctx, order{
 		op: "release backup", method: http.MethodDelete, path: "/cluster/backups/" + strconv.FormatUint(id, 10),
 	})
-	return err
 }
 
 // Backup writes the whole catalog at one log index to sink. After a broken connection

@@ -50,10 +50,9 @@ func (c *Client) PutBatch(ctx context.Context, files []BatchFile, tier model.Tie
 
 // StatMany describes those of up to 1,000 paths that exist, with one request.
 func (c *Client) StatMany(ctx context.Context, paths []string) ([]api.FileDetails, error) {
-	k := &call{op: "look up files", method: http.MethodPost, path: "/batch/stat"}
-	if err := k.carryJSON(api.BatchStat{Paths: paths}); err != nil {
-		return nil, err
-	}
-	list, err := repeatable[api.FileDetailsList](ctx, c, k)
+	list, err := doJSON[api.FileDetailsList](ctx, c, order{
+		op: "look up files", method: http.MethodPost, path: "/batch/stat", body: api.BatchStat{Paths: paths},
+		repeatable: true,
+	})
 	return list.Files, err
 }

@@ -101,18 +101,9 @@ func New(o Options) (*Client, error) {
 	if err := checkToken(o.Token, o.Words); err != nil {
 		return nil, err
 	}
-	if o.UserAgent == "" {
-		o.UserAgent = "tiercel-go"
-	}
-	if o.Timeout <= 0 {
-		o.Timeout = DefaultTimeout
-	}
-	if o.BackOff <= 0 {
-		o.BackOff = 100 * time.Millisecond
-	}
-	if o.Conns <= 0 {
-		o.Conns = 16
-	}
+	o.UserAgent = cmp.Or(o.UserAgent, "tiercel-go")
+	o.Timeout, o.BackOff = positive(o.Timeout, DefaultTimeout), positive(o.BackOff, 100*time.Millisecond)
+	o.Conns = positive(o.Conns, 16)
 	if o.OnRetry == nil {
 		o.OnRetry = func(error, time.Duration) {}
 	}
@@ -149,6 +140,9 @@ func New(o Options) (*Client, error) {
 		},
 	}, nil
 }
+
+// positive returns an option if it is above zero, and otherwise its default.
+func positive[T ~int | ~int64](option, standard T) T { return cmp.Or(max(option, 0), standard) }
 
 // Server returns the address of the server in use.
 func (c *Client) Server() string { return c.servers.now().String() }

@@ -46,8 +46,7 @@ func (c *Client) RemoveWorker(ctx context.Context, id string, force bool) error 
 	if force {
 		o.query = url.Values{"force": {"true"}}
 	}
-	_, err := doJSON[struct{}](ctx, c, o)
-	return err
+	return c.do(ctx, o)
 }
 
 // Master returns the master and the candidates to follow it.
@@ -72,10 +71,9 @@ func (c *Client) Init(ctx context.Context) (api.Founding, error) {
 
 // ReleaseBrake releases the storm brake, so that repair proceeds even though many workers are unreachable.
 func (c *Client) ReleaseBrake(ctx context.Context) error {
-	_, err := doJSON[struct{}](ctx, c, order{
+	return c.do(ctx, order{
 		op: "release the storm brake", method: http.MethodPost, path: "/cluster/storm-brake/release",
 	})
-	return err
 }
 
 // Replication returns the missing copies and the lag of each tier.

@@ -242,27 +242,23 @@ func (k *call) waitsForMaster() bool {
 	return true
 }
 
+var statusCodes = map[int]model.Code{
+	http.StatusNotFound:                     model.CodeNotFound,
+	http.StatusUnauthorized:                 model.CodeUnauthenticated,
+	http.StatusForbidden:                    model.CodePermissionDenied,
+	http.StatusPreconditionFailed:           model.CodePreconditionFailed,
+	http.StatusRequestEntityTooLarge:        model.CodeTooLarge,
+	http.StatusRequestedRangeNotSatisfiable: model.CodeRangeNotSatisfiable,
+	http.StatusTooManyRequests:              model.CodeOverloaded,
+	http.StatusBadGateway:                   model.CodeUnavailable,
+	http.StatusServiceUnavailable:           model.CodeUnavailable,
+	http.StatusGatewayTimeout:               model.CodeDeadlineExceeded,
+}
+
 // codeOfStatus is for answers without a body: HEAD, and proxies.
 func codeOfStatus(status int) model.Code {
-	switch status {
-	case http.StatusNotFound:
-		return model.CodeNotFound
-	case http.StatusUnauthorized:
-		return model.CodeUnauthenticated
-	case http.StatusForbidden:
-		return model.CodePermissionDenied
-	case http.StatusPreconditionFailed:
-		return model.CodePreconditionFailed
-	case http.StatusRequestEntityTooLarge:
-		return model.CodeTooLarge
-	case http.StatusRequestedRangeNotSatisfiable:
-		return model.CodeRangeNotSatisfiable
-	case http.StatusTooManyRequests:
-		return model.CodeOverloaded
-	case http.StatusBadGateway, http.StatusServiceUnavailable:
-		return model.CodeUnavailable
-	case http.StatusGatewayTimeout:
-		return model.CodeDeadlineExceeded
+	if code, known := statusCodes[status]; known {
+		return code
 	}
 	if status < 500 {
 		return model.CodeInvalidArgument

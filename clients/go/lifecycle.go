@@ -29,10 +29,9 @@ func (c *Client) LifecycleEffect(ctx context.Context, rule api.LifecycleRule) (a
 
 // RemoveLifecycle removes the rule with exactly this prefix. It returns not_found if there is none.
 func (c *Client) RemoveLifecycle(ctx context.Context, prefix string) error {
-	_, err := doJSON[struct{}](ctx, c, order{
+	return c.do(ctx, order{
 		op: "lifecycle " + prefix, method: http.MethodDelete, path: "/lifecycle", query: given("prefix", prefix),
 	})
-	return err
 }
 
 // RemoveLifecycleEffect is a dry run of RemoveLifecycle. It reports what the remaining rules would do.

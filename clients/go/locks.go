@@ -16,8 +16,7 @@ func (c *Client) SetLock(ctx context.Context, change api.LockChange, bypassGover
 	if bypassGovernance {
 		o.query = url.Values{"bypass_governance": {"true"}}
 	}
-	_, err := doJSON[struct{}](ctx, c, o)
-	return err
+	return c.do(ctx, o)
 }
 
 // DeleteGovernedVersion is DeleteVersion that bypasses a governance retention. It needs the role admin.

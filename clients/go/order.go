@@ -22,6 +22,12 @@ type order struct {
 	repeatable       bool   // doing it twice is the same as doing it once
 }
 
+// do sends an order that has no answer.
+func (c *Client) do(ctx context.Context, o order) error {
+	_, err := doJSON[struct{}](ctx, c, o)
+	return err
+}
+
 // doJSON sends an order and reads its answer; T's zero value is returned where there is none. Only reads and repeatable
 // orders are repeated: anything else could be done twice.
 func doJSON[T any](ctx context.Context, c *Client, o order) (answer T, err error) {

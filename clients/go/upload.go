@@ -34,11 +34,13 @@ func (c *Client) BeginUpload(ctx context.Context, path, key string, o PutOptions
 	if err != nil {
 		return nil, err
 	}
-	k.method, k.path, k.query = http.MethodPost, "/uploads", given("path", path)
 	if key != "" {
 		k.header.Set("Idempotency-Key", key)
 	}
-	state, err := repeatable[api.Upload](ctx, c, k)
+	state, err := doJSON[api.Upload](ctx, c, order{
+		op: k.op, method: http.MethodPost, path: "/uploads", query: given("path", path), header: k.header,
+		repeatable: true,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -50,12 +52,6 @@ func (c *Client) BeginUpload(ctx context.Context, path, key string, o PutOptions
 		u.parts[p.Number] = part{p.SizeBytes, decodeChecksum(p.ChecksumCRC32C)}
 	}
 	return u, nil
-}
-
-// repeatable makes a call that may be carried out twice, and returns its answer.
-func repeatable[T any](ctx context.Context, c *Client, k *call) (answer T, err error) {
-	err = c.simple(ctx, k, true, func(resp *http.Response) error { return decodeJSON(ctx, k.op, resp, &answer) })
-	return answer, err
 }
 
 // ID returns the id of the upload, as Client.Uploads lists it.
@@ -105,19 +101,17 @@ func (u *Upload) PutPart(ctx context.Context, number int, src Source) error {
 // Complete makes the file of the parts 1 to last, if the conditions of the options hold. It returns a conflict if
 // another client has replaced one of them. The upload stays open after a refusal.
 func (u *Upload) Complete(ctx context.Context, last int) (api.Receipt, error) {
-	k := &call{op: "put " + u.path, method: http.MethodPost, path: "/uploads/" + u.id + "/complete"}
+	o := order{
+		op: "put " + u.path, method: http.MethodPost, path: "/uploads/" + u.id + "/complete", header: http.Header{},
+		repeatable: true,
+	}
 	count, whole := u.join(last)
 	if count < last {
-		return api.Receipt{}, model.Errorf(model.CodeConflict, k.op, "part %d has not been stored", count+1)
+		return api.Receipt{}, model.Errorf(model.CodeConflict, o.op, "part %d has not been stored", count+1)
 	}
-	err := k.carryJSON(api.UploadCompletion{
-		Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc),
-	})
-	if err != nil {
-		return api.Receipt{}, err
-	}
-	u.o.setConditions(k.header)
-	return repeatable[api.Receipt](ctx, u.c, k)
+	o.body = api.UploadCompletion{Path: u.path, SizeBytes: whole.size, ChecksumCRC32C: encodeChecksum(whole.crc)}
+	u.o.setConditions(o.header)
+	return doJSON[api.Receipt](ctx, u.c, o)
 }
 
 // AbortUpload deletes an upload and its parts. It returns not_found if the upload has ended already.

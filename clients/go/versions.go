@@ -43,10 +43,9 @@ func (c *Client) Versions(ctx context.Context, path string, at api.Timestamp) it
 
 // Rollback restores old versions atomically. See api.Rollback for the limits.
 func (c *Client) Rollback(ctx context.Context, steps []api.VersionRef) error {
-	_, err := doJSON[struct{}](ctx, c, order{
+	return c.do(ctx, order{
 		op: "roll back", method: http.MethodPost, path: "/rollback", body: api.Rollback{Steps: steps},
 	})
-	return err
 }
 
 // DeleteVersion permanently removes a version or a delete marker. It returns not_found if there is none. If it was the

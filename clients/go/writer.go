@@ -80,16 +80,8 @@ func (e *WriteError) Unwrap() error { return e.Failed[0].Err }
 
 // Writer returns a writer that works until it is closed or ctx ends.
 func (c *Client) Writer(ctx context.Context, o WriterOptions) *Writer {
-	if o.Connections <= 0 {
-		o.Connections = 3
-	}
-	if o.MaxInFlight <= 0 {
-		o.MaxInFlight = 64 << 20
-	}
-	if o.BatchFiles <= 0 {
-		o.BatchFiles = 1024
-	}
-	o.BatchFiles = min(o.BatchFiles, maxBatchFiles)
+	o.Connections, o.MaxInFlight = positive(o.Connections, 3), positive(o.MaxInFlight, 64<<20)
+	o.BatchFiles = min(positive(o.BatchFiles, 1024), maxBatchFiles)
 	w := &Writer{
 		c: c, ctx: ctx, o: o, slots: make(chan struct{}, o.Connections), batch: &batch{},
 		pending: map[string]struct{}{},

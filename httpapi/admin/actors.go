@@ -8,8 +8,7 @@ import (
 
 // ListActors answers GET /cluster/actors.
 func ListActors(c *request.Call) error {
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	cluster, err := c.Env.Gateway.Cluster(ctx)
 	if err != nil {
 		return err

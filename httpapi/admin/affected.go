@@ -38,9 +38,7 @@ func ListAffected(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	reply, err := c.Env.Gateway.Affected(ctx, req.tenant, contentStates[req.state], req.after, req.limit)
+	reply, err := c.Env.Gateway.Affected(c.Context(), req.tenant, contentStates[req.state], req.after, req.limit)
 	if err != nil {
 		return err
 	}
@@ -67,8 +65,7 @@ func nameAffected(c *request.Call, warnings []api.Warning) {
 	if !slices.ContainsFunc(warnings, func(w api.Warning) bool { return strings.HasPrefix(w.Code, "content_") }) {
 		return
 	}
-	ctx, cancel := c.Context(time.Second)
-	defer cancel()
+	ctx := c.Within(time.Second)
 	reply, err := c.Env.Gateway.Affected(ctx, "", messages.ContentState_CONTENT_STATE_UNSPECIFIED, "", 0)
 	if err != nil {
 		return // the warnings name the command that lists the files

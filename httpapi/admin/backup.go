@@ -160,8 +160,7 @@ func learnArchive(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStat
 	if r.Unchecked || a.State == "no_master" {
 		return
 	}
-	ctx, cancel := c.Context(debtTimeout)
-	defer cancel()
+	ctx := c.Within(debtTimeout)
 	reply, err := request.Ask[*messages.DescribeArchiveReply](ctx, c.Env.Gateway, &messages.DescribeArchive{})
 	if err != nil || reply.IntervalMs == 0 {
 		return

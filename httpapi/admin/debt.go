@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -19,8 +20,7 @@ func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusR
 	if a.Replication == nil || r.Unchecked || a.State == "no_master" {
 		return
 	}
-	ctx, cancel := c.Context(debtTimeout)
-	defer cancel()
+	ctx := c.Within(debtTimeout)
 	reply, err := request.Ask[*messages.DescribeReplicationReply](ctx, c.Env.Gateway, &messages.DescribeReplication{})
 	if err != nil {
 		return
@@ -61,10 +61,7 @@ func debtOfRows(r *messages.ClusterStatusReply) *api.StatusReplication {
 
 // copiesOf returns the copies of a tier, from its row or else from the replication factor.
 func copiesOf(cluster *messages.ClusterRow, tier model.Tier) uint32 {
-	if row := tierRow(cluster, tier); row.GetCopies() > 0 {
-		return row.Copies
-	}
-	return files.CopiesWanted(tier, cluster.GetReplicationFactor())
+	return cmp.Or(tierRow(cluster, tier).GetCopies(), files.CopiesWanted(tier, cluster.GetReplicationFactor()))
 }
 
 // tierRow is the row of a tier, nil when there is none.

@@ -19,9 +19,7 @@ func ListEvents(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	page, unchecked, err := c.Env.Gateway.Events(ctx, q)
+	page, unchecked, err := c.Env.Gateway.Events(c.Context(), q)
 	if err != nil {
 		return err
 	}

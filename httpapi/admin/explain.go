@@ -20,9 +20,7 @@ type explainRequest struct {
 }
 
 func readExplain(c *request.Call) (r explainRequest, err error) {
-	if r.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return r, err
-	}
+	r.tenant = c.Tenant()
 	r.path, r.from = c.Params["path"], c.Params["from"]
 	tier, known := model.ParseTier(c.Params["tier"])
 	switch r.tier = tier; {
@@ -67,8 +65,7 @@ func ExplainPlacement(c *request.Call) error {
 	if tier == model.TierUnset {
 		tier, reason = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.path)
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	reply, err := request.Ask[*messages.ExplainPlacementReply](ctx, c.Env.Gateway, &messages.ExplainPlacement{
 		Tier: uint32(tier), Bytes: req.size, From: req.from,
 	})

@@ -114,6 +114,9 @@ func FuzzExplainQuery(f *testing.F) {
 		if tenant != "" {
 			c.Headers.Tenant = []byte(tenant)
 		}
+		if _, err := parse.Tenant(c.Headers.Tenant); fixtures.Refused(t, err) { // as before every handler
+			return
+		}
 		r, err := readExplain(c)
 		if fixtures.Refused(t, err) {
 			return

@@ -20,9 +20,7 @@ func ShowHistory(c *request.Call) error {
 	if given && name != "hour" && name != "day" {
 		return parse.BadQuery("range takes hour or day, not %q", parse.Clip(name))
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	kept, err := c.Env.Gateway.History(ctx)
+	kept, err := c.Env.Gateway.History(c.Context())
 	if err != nil {
 		return err
 	}
@@ -79,9 +77,7 @@ const fullSoon = 3 * 24 * time.Hour
 
 // learnForecast adds to a status when the disks will be full, if the history tells.
 func learnForecast(c *request.Call, a *api.ClusterStatus) {
-	ctx, cancel := c.Context(debtTimeout)
-	defer cancel()
-	kept, err := c.Env.Gateway.History(ctx)
+	kept, err := c.Env.Gateway.History(c.Within(debtTimeout))
 	if err != nil || a.Capacity == nil {
 		return
 	}

@@ -86,9 +86,7 @@ func InstallLicense(c *request.Call) error {
 			"the body has %d bytes; a licence is a text of at most 4096", min(len(text), math.MaxInt32)).
 			With(model.DetailReason, "license_too_long")
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	info, _, err := c.Env.Gateway.InstallLicense(ctx, string(text), false)
+	info, _, err := c.Env.Gateway.InstallLicense(c.Context(), string(text), false)
 	if err != nil {
 		return err
 	}

@@ -43,9 +43,7 @@ func InitCluster(c *request.Call) error {
 	if c.Env.Config.Node == nil {
 		return request.NoRoute(c)
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	result, err := c.Env.Config.Node.Init(ctx)
+	result, err := c.Env.Config.Node.Init(c.Context())
 	if err != nil {
 		return err
 	}

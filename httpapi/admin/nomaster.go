@@ -30,9 +30,7 @@ func askMaster[R any](c *request.Call, ask func(context.Context) (R, error)) (R,
 	if !ready {
 		timeout = min(timeout, masterTimeout)
 	}
-	ctx, cancel := c.Context(timeout)
-	defer cancel()
-	reply, err := ask(ctx)
+	reply, err := ask(c.Within(timeout))
 	if code := model.CodeOf(err); !ready &&
 		(code == model.CodeDeadlineExceeded || code == model.CodeUnavailable ||
 			errors.Is(err, context.DeadlineExceeded)) {
@@ -56,9 +54,7 @@ func lastKnown(c *request.Call, err error) (*messages.ClusterStatusReply, error)
 	if model.CodeOf(err) != model.CodeNoMaster {
 		return nil, err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	status, unknown := c.Env.Gateway.Status(ctx)
+	status, unknown := c.Env.Gateway.Status(c.Context())
 	if unknown != nil || len(status.Workers) == 0 {
 		return nil, err
 	}

@@ -13,20 +13,24 @@ import (
 // {"dry_run"?, "bandwidth_limit_bytes_per_second"?}: 202 with the job, and a dry run
 // 200 with the plan.
 func StartRebalance(c *request.Call) error {
-	obj, err := c.ReadOptionalObject("dry_run", parse.BandwidthField)
-	if err != nil {
-		return err
+	f := c.ReadOptionalObject("dry_run", parse.BandwidthField)
+	order := &messages.StartRebalance{DryRun: f.Flag("dry_run"), BytesPerSecond: f.Count(parse.BandwidthField)}
+	return startJob(c, order, order.DryRun, f.Err)
+}
+
+// StartScrub answers POST /cluster/scrub {"bandwidth_limit_bytes_per_second"?}: 202 with the job.
+func StartScrub(c *request.Call) error {
+	f := c.ReadOptionalObject(parse.BandwidthField)
+	order := &messages.StartScrub{BytesPerSecond: f.Count(parse.BandwidthField)}
+	return startJob(c, order, false, f.Err)
+}
+
+// startJob sends an order to the master, unless the request was invalid.
+func startJob(c *request.Call, order messages.Headed, dryRun bool, invalid error) error {
+	if invalid != nil {
+		return invalid
 	}
-	dryRun, err := obj.Flag("dry_run")
-	if err != nil {
-		return err
-	}
-	limit, err := obj.Count(parse.BandwidthField)
-	if err != nil {
-		return err
-	}
-	reply, err := request.Operate[*messages.StartJobReply](c,
-		&messages.StartRebalance{BytesPerSecond: limit, DryRun: dryRun})
+	reply, err := request.Operate[*messages.StartJobReply](c, order)
 	if err != nil {
 		return err
 	}
@@ -60,14 +64,7 @@ func StartDrain(c *request.Call) error {
 		return err
 	}
 	dryRun, err := parse.HasFlag(c.Query, "dry_run")
-	if err != nil {
-		return err
-	}
-	reply, err := request.Operate[*messages.StartJobReply](c, &messages.DrainWorker{Node: id, DryRun: dryRun})
-	if err != nil {
-		return err
-	}
-	return answerStarted(c, fasthttp.StatusAccepted, dryRun, reply)
+	return startJob(c, &messages.DrainWorker{Node: id, DryRun: dryRun}, dryRun, err)
 }
 
 // CancelDrain answers DELETE /cluster/workers/{id}/drain: 200 with the job as it is then, or 204 when there is no
@@ -82,28 +79,7 @@ func CancelDrain(c *request.Call) error {
 		return err
 	}
 	if reply.Job == nil {
-		c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-		return nil
+		return c.AnswerEmpty(nil)
 	}
 	return answerStarted(c, fasthttp.StatusOK, false, reply)
-}
-
-// StartJob returns the handler of a request {"bandwidth_limit_bytes_per_second"?} that starts a job: 202 with the job.
-// order makes the request to the master, of which limit is 0 if none is given.
-func StartJob(order func(limit uint64) messages.Headed) func(*request.Call) error {
-	return func(c *request.Call) error {
-		obj, err := c.ReadOptionalObject(parse.BandwidthField)
-		if err != nil {
-			return err
-		}
-		limit, err := obj.Count(parse.BandwidthField)
-		if err != nil {
-			return err
-		}
-		reply, err := request.Operate[*messages.StartJobReply](c, order(limit))
-		if err != nil {
-			return err
-		}
-		return answerStarted(c, fasthttp.StatusAccepted, false, reply)
-	}
 }

@@ -3,8 +3,6 @@ package admin
 import (
 	"strconv"
 
-	"github.com/valyala/fasthttp"
-
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -66,6 +64,5 @@ func ReleaseBackup(c *request.Call) error {
 		return parse.BadTarget("the backup id %q is not a number from 1; /cluster/backups lists them", parse.Clip(text))
 	}
 	_, err = request.Operate[*messages.ReleaseBackupReply](c, &messages.ReleaseBackup{Id: id})
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return err
+	return c.AnswerEmpty(err)
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -72,12 +73,9 @@ func ListQuotas(c *request.Call) (err error) {
 
 // ChangeQuota answers POST /quotas: 200 with the tenant's limit and usage.
 func ChangeQuota(c *request.Call) error {
-	obj, err := c.ReadObject("tenant", "limit_bytes", "limit_files")
-	if err != nil {
-		return err
-	}
-	changes, err := decodeQuota(obj)
-	if err != nil {
+	f := c.ReadObject("tenant", "limit_bytes", "limit_files")
+	changes, err := decodeQuota(f.Object)
+	if err := cmp.Or(f.Err, err); err != nil {
 		return err
 	}
 	var reply *messages.ChangeQuotaReply
@@ -128,7 +126,7 @@ func decodeLimit(p *parse.Problems, unit string, v any) int64 {
 
 // VerifyQuotas answers POST /quotas/verify.
 func VerifyQuotas(c *request.Call) error {
-	if _, err := c.ReadOptionalObject(); err != nil {
+	if err := c.ReadOptionalObject().Err; err != nil {
 		return err
 	}
 	reply, err := request.Operate[*messages.VerifyQuotasReply](c, &messages.VerifyQuotas{})

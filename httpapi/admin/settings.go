@@ -170,12 +170,7 @@ func settingKeys() (keys []string) {
 // checkSettings checks settings that must fit each other. It skips settings that are already invalid.
 func checkSettings(p *parse.Problems, s *messages.Settings) {
 	wrong := func(prefix string) bool {
-		for _, q := range p.List {
-			if strings.HasPrefix(q.Key, prefix) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(p.List, func(q parse.Problem) bool { return strings.HasPrefix(q.Key, prefix) })
 	}
 	if sum := s.WeightFree + s.WeightDisk + s.WeightLoad + s.WeightLatency; !wrong("placement") &&
 		math.Abs(sum-1) > 0.001 {
@@ -220,8 +215,7 @@ func ChangeConfig(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	status, err := clusterToChange(c, ctx)
 	if err != nil {
 		return err

@@ -15,9 +15,7 @@ import (
 
 // Status answers GET /cluster/status. A missing or silent master is reported in the status.
 func Status(c *request.Call) error {
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	reply, err := c.Env.Gateway.Status(ctx)
+	reply, err := c.Env.Gateway.Status(c.Context())
 	if err == nil {
 		err = reply.GetError().Err("status")
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -63,10 +64,7 @@ func decodeTier(body []byte, cluster *messages.ClusterRow, tier model.Tier) (*me
 
 // checkTierRow checks the row as a whole, and against the other tiers.
 func checkTierRow(p *parse.Problems, row *messages.TierRow, cluster *messages.ClusterRow) {
-	copies := row.Copies
-	if copies == 0 {
-		copies = files.CopiesWanted(model.Tier(row.Tier), cluster.GetReplicationFactor())
-	}
+	copies := cmp.Or(row.Copies, files.CopiesWanted(model.Tier(row.Tier), cluster.GetReplicationFactor()))
 	// Compare them only if each is valid by itself.
 	if row.MinCopies > copies && !p.Has("copies") && !p.Has("min_copies") {
 		p.Add("min_copies", "%d is more than the %d copies that the tier wants", row.MinCopies, copies)

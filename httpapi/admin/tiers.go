@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"strconv"
 
 	"tiercel/cluster/model"
@@ -23,11 +24,10 @@ func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo 
 			a.Files, a.LogicalBytes = &u.Files, &u.LogicalBytes
 		}
 	}
-	a.Replication, a.Consistency = replicationOf(tier, copies)
-	if a.DiskPreference == "" {
-		a.DiskPreference = map[model.Tier]string{
-			model.TierCritical: "ssd", model.TierImportant: "any", model.TierRebuildable: "hdd",
-		}[tier]
+	usual := tierTraits[tier]
+	a.Replication, a.Consistency = usual.replication, usual.consistency
+	if a.DiskPreference = cmp.Or(a.DiskPreference, usual.disk); copies < 2 {
+		a.Replication = "none"
 	}
 	for _, f := range []struct {
 		name  string
@@ -43,20 +43,12 @@ func newTier(status *messages.ClusterStatusReply, tier model.Tier) api.TierInfo 
 	return a
 }
 
-// replicationOf names how copies are made and what an acknowledged write means: strong,
-// every copy is durable; eventual, the primary is and followers catch up; best_effort,
-// the primary has it.
-func replicationOf(tier model.Tier, copies uint32) (replication, consistency string) {
-	replication = map[model.Tier]string{
-		model.TierCritical: "sync", model.TierImportant: "async", model.TierRebuildable: "async",
-	}[tier]
-	consistency = map[model.Tier]string{
-		model.TierCritical: "strong", model.TierImportant: "eventual", model.TierRebuildable: "best_effort",
-	}[tier]
-	if copies < 2 {
-		replication = "none"
-	}
-	return replication, consistency
+// tierTraits names how copies are made, the default disk, and what an acknowledged write means: strong, every copy is
+// durable; eventual, the primary is and followers catch up; best_effort, the primary has it.
+var tierTraits = map[model.Tier]struct{ replication, disk, consistency string }{
+	model.TierCritical:    {"sync", "ssd", "strong"},
+	model.TierImportant:   {"async", "any", "eventual"},
+	model.TierRebuildable: {"async", "hdd", "best_effort"},
 }
 
 // minCopiesOf returns how many copies a write needs. The tier's row may set it. The default is two for tier 1 if there
@@ -65,16 +57,10 @@ func minCopiesOf(status *messages.ClusterStatusReply, tier model.Tier) uint32 {
 	if row := tierRow(status.GetCluster(), tier); row.GetMinCopies() > 0 {
 		return row.MinCopies
 	}
-	present := uint32(0)
-	for _, w := range status.GetWorkers() {
-		if w.State != messages.WorkerState_LEFT {
-			present++
-		}
-	}
 	if tier != model.TierCritical {
 		return 1
 	}
-	return max(1, min(2, present))
+	return max(1, min(2, uint32(WorkersOf(status).Total)))
 }
 
 // ListTiers answers GET /tiers.
@@ -134,8 +120,7 @@ func ChangeTier(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	status, err := clusterToChange(c, ctx)
 	if err != nil {
 		return err

@@ -4,8 +4,6 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/valyala/fasthttp"
-
 	"tiercel/cluster/model"
 	"tiercel/cluster/names"
 	"tiercel/httpapi/api"
@@ -163,12 +161,9 @@ func RemoveWorker(c *request.Call) error {
 		return model.Errorf(model.CodeInvalidArgument, "remove worker",
 			"force must be true or false, not %q", parse.Clip(force))
 	}
-	if _, err := request.Operate[*messages.RemoveNodeReply](c,
-		&messages.RemoveNode{Node: id, Forced: force == "true"}); err != nil {
-		return err
-	}
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	_, err = request.Operate[*messages.RemoveNodeReply](c,
+		&messages.RemoveNode{Node: id, Forced: force == "true"})
+	return c.AnswerEmpty(err)
 }
 
 // ShowMaster answers GET /cluster/master.
@@ -196,18 +191,15 @@ func epochOf(generation, term uint64) string {
 
 // Promote answers POST /cluster/master/promote {"worker_id"}.
 func Promote(c *request.Call) error {
-	obj, err := c.ReadObject("worker_id")
+	f := c.ReadObject("worker_id")
+	word := f.Text("worker_id")
+	f.Require(word != "" && len(word) <= maxWorkerBytes,
+		`the field "worker_id" must name a worker; /cluster/workers lists them`)
+	if f.Err != nil {
+		return f.Err
+	}
+	id, err := resolve(c, word)
 	if err != nil {
-		return err
-	}
-	id, err := obj.Text("worker_id")
-	if err != nil {
-		return err
-	}
-	if id == "" || len(id) > maxWorkerBytes {
-		return parse.BadJSON("the field \"worker_id\" must name a worker; /cluster/workers lists them")
-	}
-	if id, err = resolve(c, id); err != nil {
 		return err
 	}
 	m, err := request.Operate[*messages.PromoteWorkerReply](c, &messages.PromoteWorker{Node: id})
@@ -221,9 +213,6 @@ func Promote(c *request.Call) error {
 
 // ReleaseBrake answers POST /cluster/storm-brake/release: 204.
 func ReleaseBrake(c *request.Call) error {
-	if _, err := request.Operate[*messages.ReleaseBrakeReply](c, &messages.ReleaseBrake{}); err != nil {
-		return err
-	}
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	_, err := request.Operate[*messages.ReleaseBrakeReply](c, &messages.ReleaseBrake{})
+	return c.AnswerEmpty(err)
 }

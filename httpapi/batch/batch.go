@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"mime"
 	"strconv"
 	"strings"
@@ -60,8 +61,7 @@ func Post(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(files.PutTime(c, req.size))
-	defer cancel()
+	ctx := c.Within(files.PutTime(c, req.size))
 	b, part := c.OpenBody(req.size), credit.For(req.size)
 	a := &batchAnswer{id: append([]byte(nil), c.RequestID...), spool: newSpool(c, part), onlyFailures: req.onlyFailures}
 	in := &batchBody{body: b, batch: req, answer: a, memory: c.Share(part)}
@@ -96,9 +96,7 @@ func readBatch(c *request.Call) (req batchRequest, err error) {
 	if err != nil {
 		return req, err
 	}
-	if req.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return req, err
-	}
+	req.tenant = c.Tenant()
 	if req.prefix = q["prefix"]; req.prefix != "" && req.prefix != "/" {
 		if err := model.CheckPath(strings.TrimSuffix(req.prefix, "/")); err != nil {
 			return req, parse.BadQuery("the prefix %q: %s", parse.Clip(req.prefix), parse.MessageOf(err))
@@ -221,9 +219,7 @@ func (b *batchBody) explain(err error) error {
 		e.Message += fmt.Sprintf("; only the first %d of them are listed", a.listed)
 	}
 	e.Details = map[string]string{}
-	for k, v := range render.ClientError(err).Details {
-		e.Details[k] = v
-	}
+	maps.Copy(e.Details, render.ClientError(err).Details)
 	e.Details["index"], e.Details["byte"] = strconv.Itoa(a.items), strconv.FormatInt(b.at(), 10)
 	e.Details["stored"] = strconv.Itoa(a.stored)
 	e.Err = err

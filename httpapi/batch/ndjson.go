@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"io"
 	"strings"
@@ -58,24 +57,14 @@ func (d *ndjsonDecoder) readLine() (tooLong bool, err error) {
 }
 
 func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
-	obj, err := parse.DecodeObject(line, "path", "data_base64", "tier")
-	path, e := obj.Text("path")
-	if err == nil {
-		err = e
+	f := parse.FieldsOf(parse.DecodeObject(line, "path", "data_base64", "tier"))
+	path, tier := f.Text("path"), model.TierUnset
+	if f.Has("tier") {
+		tier = f.Tier("tier")
 	}
-	var tier model.Tier
-	if _, asked := obj["tier"].(json.Number); err == nil && (asked || obj["tier"] != nil) {
-		tier, err = obj.Tier("tier")
-	}
-	data, e := obj.Text("data_base64")
-	if err == nil {
-		err = e
-	}
-	if _, there := obj["data_base64"].(string); err == nil && !there {
-		err = parse.BadJSON("the field %q is missing; an empty file has \"\"", "data_base64")
-	}
-	if err != nil {
-		return &model.BatchItem{Path: parse.Clip(path), Err: err}
+	data := f.Text("data_base64")
+	if f.Require(f.Has("data_base64"), `the field "data_base64" is missing; an empty file has ""`); f.Err != nil {
+		return &model.BatchItem{Path: parse.Clip(path), Err: f.Err}
 	}
 	// Decode twice: first to validate, then as a stream. This avoids holding the decoded content.
 	size, err := io.Copy(io.Discard, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))

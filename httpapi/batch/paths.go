@@ -70,10 +70,9 @@ func decodeRange(d parse.Decoder) (api.BatchRange, error) {
 	if !d.Opens('{') {
 		return api.BatchRange{}, parse.BadJSON(`it must be {"offset_bytes","length_bytes"?}`)
 	}
-	obj, err := d.Fields(parse.PlainFields("offset_bytes", "length_bytes"))
-	offset, badOffset := obj.Count("offset_bytes")
-	length, badLength := obj.Count("length_bytes")
-	return api.BatchRange{OffsetBytes: int64(offset), LengthBytes: int64(length)}, cmp.Or(err, badOffset, badLength)
+	f := parse.FieldsOf(d.Fields(parse.PlainFields("offset_bytes", "length_bytes")))
+	r := api.BatchRange{OffsetBytes: int64(f.Count("offset_bytes")), LengthBytes: int64(f.Count("length_bytes"))}
+	return r, f.Err
 }
 
 // cutRange returns the bytes [from, to) that a range selects of a file.

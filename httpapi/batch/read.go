@@ -36,10 +36,7 @@ const (
 // empty entry with the PAX records TIERCEL.error (the code) and TIERCEL.message. If a file breaks off after its header
 // was sent, the response is cut.
 func Read(c *request.Call) error {
-	tenant, err := parse.Tenant(c.Headers.Tenant)
-	if err == nil {
-		_, err = parse.StrictQuery(c.Query)
-	}
+	_, err := parse.StrictQuery(c.Query)
 	if err == nil && string(c.HTTP.Request.Header.Protocol()) == "HTTP/1.0" {
 		err = parse.BadHeader("the archive length is not known in advance; use HTTP/1.1")
 	}
@@ -51,7 +48,7 @@ func Read(c *request.Call) error {
 	if err == nil {
 		err = held.Take(2*request.CrowdedPieceBytes + files.SendBytes)
 	}
-	st := &tarStream{s: c.Env, tenant: tenant, paths: paths, held: held, route: c.Route, start: c.Start,
+	st := &tarStream{s: c.Env, tenant: c.Tenant(), paths: paths, held: held, route: c.Route, start: c.Start,
 		id: string(c.RequestID)}
 	st.base, st.sharedBase = c.BaseContext(), c.WithSpan(c.Env.Base)
 	st.ranges = ranges

@@ -20,11 +20,7 @@ import (
 // Stat answers POST /batch/stat. Clients leave out writes because of its answer, so it never answers without a
 // master.
 func Stat(c *request.Call) error {
-	tenant, err := parse.Tenant(c.Headers.Tenant)
-	if err == nil {
-		_, err = parse.StrictQuery(c.Query)
-	}
-	if err != nil {
+	if _, err := parse.StrictQuery(c.Query); err != nil {
 		return err
 	}
 	held := c.Share(credit.Small)
@@ -36,10 +32,9 @@ func Stat(c *request.Call) error {
 	if len(paths) > model.MaxListLimit || ranges != nil {
 		return parse.BadJSON("the body must be {\"paths\":[…]} with at most %d paths", model.MaxListLimit)
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	lookups, ctx := errgroup.WithContext(ctx)
+	lookups, ctx := errgroup.WithContext(c.Context())
 	lookups.SetLimit(statAhead)
+	tenant := c.Tenant()
 	files := make([]api.FileDetails, len(paths))
 	for i, path := range paths {
 		lookups.Go(func() (err error) {

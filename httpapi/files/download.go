@@ -5,7 +5,6 @@ import (
 	"path"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 )
 
@@ -15,11 +14,7 @@ func Download(c *request.Call) error {
 	if err := model.CheckStoredPath(c.Params["path"]); err != nil {
 		return err
 	}
-	tenant, err := parse.Tenant(c.Headers.Tenant)
-	if err != nil {
-		return err
-	}
-	if err := sendFile(c, tenant, c.Params["path"]); err != nil {
+	if err := sendFile(c, c.Tenant(), c.Params["path"]); err != nil {
 		return err
 	}
 	h := &c.HTTP.Response.Header

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -41,8 +42,7 @@ func sendFile(c *request.Call, tenant, path string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout)
 	if wantReceipt {
 		return getReceipt(c, ctx, tenant, path, version)
 	}
@@ -139,11 +139,7 @@ func sendSmall(c *request.Call, ctx context.Context, src *Source) error {
 func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 	h := &c.HTTP.Response.Header
 	versionHeaders(c, row)
-	contentType := model.DecodeContentType(row.ContentType)
-	if contentType == "" {
-		contentType = "application/octet-stream"
-	}
-	h.SetContentType(contentType)
+	h.SetContentType(contentTypeOf(row))
 	var buf [64]byte
 	h.SetCanonical(headerLastModified, fasthttp.AppendHTTPDate(buf[:0], LastModified(row)))
 	h.SetCanonical(headerTier, strconv.AppendUint(buf[:0], uint64(row.Tier), 10))
@@ -165,6 +161,10 @@ func fileHeaders(c *request.Call, row *messages.FileRow, whole bool) {
 		}
 	}
 	lockHeaders(row, h)
+}
+
+func contentTypeOf(row *messages.FileRow) string {
+	return cmp.Or(model.DecodeContentType(row.ContentType), "application/octet-stream")
 }
 
 var (

@@ -5,8 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/valyala/fasthttp"
-
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -26,9 +24,7 @@ func ListLifecycle(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	rules, err := c.Env.Gateway.Lifecycle(ctx, page.Tenant, page.Prefix)
+	rules, err := c.Env.Gateway.Lifecycle(c.Context(), page.Tenant, page.Prefix)
 	if err != nil {
 		return err
 	}
@@ -45,21 +41,12 @@ func ListLifecycle(c *request.Call) error {
 
 // SetLifecycle answers PUT /lifecycle?dry_run= with the tenant's rules after the change, or with its effect.
 func SetLifecycle(c *request.Call) error {
-	obj, err := c.ReadObject(lifecycleFields...)
-	if err != nil {
-		return err
+	f := c.ReadObject(lifecycleFields...)
+	set, dryRun := readLifecycleChange(c, f)
+	if set.Rules = append(set.Rules, decodeLifecycleRule(set.Prefix, f)); f.Err != nil {
+		return f.Err
 	}
-	set, dryRun, err := readLifecycleChange(c, obj)
-	if err != nil {
-		return err
-	}
-	rule, err := decodeLifecycleRule(set.Prefix, obj)
-	if err != nil {
-		return err
-	}
-	set.Rules = []*messages.LifecycleRule{rule}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	if dryRun {
 		return answerEffect(c, ctx, set)
 	}
@@ -71,22 +58,18 @@ func SetLifecycle(c *request.Call) error {
 
 // RemoveLifecycle answers DELETE /lifecycle?prefix=&dry_run=: 204, or 200 with the effect of the remaining rules.
 func RemoveLifecycle(c *request.Call) error {
-	obj, err := c.ReadOptionalObject("prefix")
-	if err != nil {
-		return err
-	}
-	if prefix, given := c.Params["prefix"]; given {
-		if obj["prefix"] != nil && obj["prefix"] != any(prefix) {
+	f := c.ReadOptionalObject("prefix")
+	if prefix, given := c.Params["prefix"]; given && f.Err == nil {
+		if f.Has("prefix") && f.Object["prefix"] != any(prefix) {
 			return parse.BadQuery("the query and the body name different prefixes")
 		}
-		obj["prefix"] = prefix
+		f.Object["prefix"] = prefix
 	}
-	set, dryRun, err := readLifecycleChange(c, obj)
-	if err != nil {
-		return err
+	set, dryRun := readLifecycleChange(c, f)
+	if f.Err != nil {
+		return f.Err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	missing := model.Errorf(model.CodeNotFound, "remove lifecycle rule",
 		"no rule has the prefix %q; GET /lifecycle lists the rules", parse.Clip(set.Prefix))
 	if dryRun {
@@ -99,65 +82,41 @@ func RemoveLifecycle(c *request.Call) error {
 	if removed, err := c.Env.Gateway.SetLifecycle(ctx, set); err != nil || removed == 0 {
 		return cmp.Or[error](err, missing)
 	}
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	return c.AnswerEmpty(nil)
 }
 
 // readLifecycleChange returns a change that removes the rule of the request's prefix.
-func readLifecycleChange(c *request.Call, obj parse.Object) (set *messages.SetLifecycle, dryRun bool, err error) {
-	set = &messages.SetLifecycle{}
-	if set.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return nil, false, err
-	}
-	if set.Prefix, err = obj.Text("prefix"); err != nil {
-		return nil, false, err
-	}
-	if set.Prefix == "" {
-		return nil, false, parse.BadJSON(`"prefix" is required, for example "/cache/"; "/" covers all files`)
-	}
-	dryRun, err = parse.HasFlag(c.Query, "dry_run")
-	return set, dryRun, cmp.Or(err, model.CheckPrefix(set.Prefix), parse.CheckWritable(set.Prefix))
+func readLifecycleChange(c *request.Call, f *parse.Fields) (set *messages.SetLifecycle, dryRun bool) {
+	set = &messages.SetLifecycle{Tenant: c.Tenant(), Prefix: f.Text("prefix")}
+	f.Require(set.Prefix != "", `"prefix" is required, for example "/cache/"; "/" covers all files`)
+	dryRun, err := parse.HasFlag(c.Query, "dry_run")
+	f.Check(cmp.Or(err, model.CheckPrefix(set.Prefix), parse.CheckWritable(set.Prefix)))
+	return set, dryRun
 }
 
-func decodeLifecycleRule(prefix string, obj parse.Object) (*messages.LifecycleRule, error) {
-	var problem error // the first one
+func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule {
 	age := func(key string, least uint64) uint64 {
-		n, err := obj.Count(key)
-		if obj[key] != nil && (err != nil || n < least || n > model.MaxKeepSeconds) {
-			problem = cmp.Or(problem,
-				parse.BadJSON("the field %q must be a whole number of seconds from %d to %d, or absent",
-					key, least, uint64(model.MaxKeepSeconds)))
-		}
+		n, ok := f.Object.Count(key)
+		f.Require(!f.Has(key) || ok && n >= least && n <= model.MaxKeepSeconds,
+			"the field %q must be a whole number of seconds from %d to %d, or absent",
+			key, least, uint64(model.MaxKeepSeconds))
 		return n
 	}
-	flag := func(key string) bool {
-		set, err := obj.Flag(key)
-		problem = cmp.Or(problem, err)
-		return set
-	}
 	r := &messages.LifecycleRule{
-		Prefix: prefix, ExpireAfterSeconds: age("expire_after_seconds", 1), Evict: flag("evict"),
-		MoveAfterSeconds: age("move_after_seconds", 0), RemoveDeleteMarkers: flag("remove_delete_markers"),
+		Prefix: prefix, ExpireAfterSeconds: age("expire_after_seconds", 1), Evict: f.Flag("evict"),
+		MoveAfterSeconds: age("move_after_seconds", 0), RemoveDeleteMarkers: f.Flag("remove_delete_markers"),
 		AbortUploadsAfterSeconds: age("abort_uploads_after_seconds", 1),
 	}
-	if obj["keep_versions_seconds"] != nil {
+	if f.Has("keep_versions_seconds") {
 		r.KeepVersionsSeconds = new(age("keep_versions_seconds", 0))
 	}
-	if obj["move_to_tier"] != nil {
-		tier, err := obj.Tier("move_to_tier")
-		r.MoveToTier, problem = uint32(tier), cmp.Or(problem, err)
+	if f.Has("move_to_tier") {
+		r.MoveToTier = uint32(f.Tier("move_to_tier"))
 	}
-	switch {
-	case problem != nil:
-		return nil, problem
-	case obj["move_after_seconds"] != nil && r.MoveToTier == 0:
-		return nil, parse.BadJSON(`"move_after_seconds" needs "move_to_tier"`)
-	case !lifecycle.Acts(r):
-		return nil,
-			parse.BadJSON(`the rule has no action, such as "expire_after_seconds", "move_to_tier" or "evict"; ` +
-				"DELETE /lifecycle?prefix= removes a rule")
-	}
-	return r, nil
+	f.Require(!f.Has("move_after_seconds") || r.MoveToTier != 0, `"move_after_seconds" needs "move_to_tier"`)
+	f.Require(lifecycle.Acts(r), `the rule has no action, such as "expire_after_seconds", "move_to_tier" or "evict"; `+
+		"DELETE /lifecycle?prefix= removes a rule")
+	return r
 }
 
 // answerEffect answers a dry run.

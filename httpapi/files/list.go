@@ -27,9 +27,7 @@ func List(c *request.Call) error {
 
 // listPage returns one page of any listing.
 func listPage(c *request.Call, req *messages.List) (*messages.ListReply, error) {
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	reply, err := parse.ListVisible(ctx, c.Env.Gateway, req)
+	reply, err := parse.ListVisible(c.Context(), c.Env.Gateway, req)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +46,7 @@ func readList(c *request.Call) (*messages.List, error) {
 
 // firstPage returns the request for the first page of any listing.
 func firstPage(c *request.Call) (req *messages.List, err error) {
-	req = &messages.List{Prefix: c.Params["prefix"], Delimiter: c.Params["delimiter"]}
-	if req.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return nil, err
-	}
+	req = &messages.List{Tenant: c.Tenant(), Prefix: c.Params["prefix"], Delimiter: c.Params["delimiter"]}
 	if err := model.CheckStoredPrefix(req.Prefix); err != nil {
 		return nil, err
 	}

@@ -14,101 +14,64 @@ import (
 )
 
 // ChangeLock answers PUT /lock: 204.
-func ChangeLock(c *request.Call) (err error) {
-	change := &messages.ChangeVersion{Action: messages.ChangeVersion_SET_LOCK}
-	if change.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return err
+func ChangeLock(c *request.Call) error {
+	f := c.ReadObject("path", "version", "retention_mode", "retain_until", "legal_hold")
+	bypass, err := c.BypassesGovernance()
+	f.Check(err)
+	path := f.Path("path", model.CheckStoredPath)
+	f.Check(parse.CheckWritable(path))
+	change := &messages.ChangeVersion{
+		Action: messages.ChangeVersion_SET_LOCK, Tenant: c.Tenant(), Path: path, VersionId: f.Count("version"),
+		Lock: messages.LockOf(decodeLock(f, c.Start)), SetRetention: f.Has("retention_mode"), BypassGovernance: bypass,
 	}
-	obj, err := c.ReadObject("path", "version", "retention_mode", "retain_until", "legal_hold")
-	if err != nil {
-		return err
+	if f.Err != nil {
+		return f.Err
 	}
-	if change.BypassGovernance, err = c.BypassesGovernance(); err != nil {
-		return err
-	}
-	if change.Path, err = obj.Path("path", model.CheckStoredPath); err != nil {
-		return err
-	}
-	if err := parse.CheckWritable(change.Path); err != nil {
-		return err
-	}
-	if change.VersionId, err = obj.Count("version"); err != nil {
-		return err
-	}
-	lock, err := decodeLock(obj, c.Start)
-	if err != nil {
-		return err
-	}
-	change.Lock, change.SetRetention = messages.LockOf(lock), obj["retention_mode"] != nil
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	_, err = c.Env.Gateway.ChangeVersion(ctx, change)
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return err
+	_, err = c.Env.Gateway.ChangeVersion(c.Context(), change)
+	return c.AnswerEmpty(err)
 }
 
 // decodeLock reads the retention and the legal hold of an api.LockChange.
-func decodeLock(obj parse.Object, now time.Time) (lock model.Lock, err error) {
-	if obj["legal_hold"] != nil {
-		hold, err := obj.Flag("legal_hold")
-		if lock.LegalHold = &hold; err != nil {
-			return lock, err
-		}
-	} else if obj["retention_mode"] == nil {
-		return lock, parse.BadJSON(`give "retention_mode", "legal_hold", or both`)
+func decodeLock(f *parse.Fields, now time.Time) (lock model.Lock) {
+	f.Require(f.Has("legal_hold") || f.Has("retention_mode"), `give "retention_mode", "legal_hold", or both`)
+	if f.Has("legal_hold") {
+		lock.LegalHold = new(f.Flag("legal_hold"))
 	}
-	if lock.Mode, err = lockMode(obj, "retention_mode"); err != nil {
-		return lock, err
+	if lock.Mode = lockMode(f, "retention_mode"); lock.Mode == model.NoRetention {
+		f.Require(!f.Has("retain_until"),
+			`the field "retain_until" needs the "retention_mode" governance or compliance`)
+		return lock
 	}
-	if lock.Mode == model.NoRetention {
-		if obj["retain_until"] != nil {
-			err = parse.BadJSON(`the field "retain_until" needs the "retention_mode" governance or compliance`)
-		}
-		return lock, err
-	}
-	until, _ := obj["retain_until"].(string)
-	if lock.Until, err = time.Parse(time.RFC3339, until); err != nil || !lock.Until.After(now) {
-		return lock,
-			parse.BadJSON(`the field "retain_until" must be a time in the future, such as 2040-12-24T18:00:00Z`)
-	}
-	lock.Period = lock.Until.Sub(now)
-	return lock, nil
+	text, _ := f.Object["retain_until"].(string)
+	until, err := time.Parse(time.RFC3339, text)
+	f.Require(err == nil && until.After(now),
+		`the field "retain_until" must be a time in the future, such as 2040-12-24T18:00:00Z`)
+	lock.Until, lock.Period = until, until.Sub(now)
+	return lock
 }
 
 // lockMode returns a field that names a retention mode; absent or null is none.
-func lockMode(o parse.Object, key string) (model.LockMode, error) {
-	name, _ := o[key].(string)
+func lockMode(f *parse.Fields, key string) model.LockMode {
+	name, _ := f.Object[key].(string)
 	mode, known := model.ParseLockMode(name)
-	if !known && o[key] != nil {
-		return 0, parse.BadJSON(`the field %q must be "governance", "compliance" or "none"`, key)
-	}
-	return mode, nil
+	f.Require(known || !f.Has(key), `the field %q must be "governance", "compliance" or "none"`, key)
+	return mode
 }
 
 // decodeLockRule reads the api.DirectoryLock of a versioning change. It returns nil if there is none.
-func decodeLockRule(obj parse.Object) (*messages.LockRule, error) {
-	enabled, err := obj.Flag("object_lock")
-	if err != nil {
-		return nil, err
-	}
-	mode, err := lockMode(obj, "default_retention_mode")
-	if err != nil {
-		return nil, err
-	}
-	seconds, err := obj.Count("default_retention_seconds")
-	switch {
-	case err != nil:
-		return nil, err
-	case !enabled && obj["object_lock"] != nil:
-		return nil,
-			parse.BadJSON(`object lock cannot be disabled; "object_lock": true alone removes the default retention`)
-	case (mode == model.NoRetention) != (seconds == 0), seconds > 0 && !enabled, seconds > model.MaxKeepSeconds:
-		return nil, parse.BadJSON(`a default retention needs "object_lock": true, "default_retention_mode", and ` +
+func decodeLockRule(f *parse.Fields) *messages.LockRule {
+	enabled, mode := f.Flag("object_lock"), lockMode(f, "default_retention_mode")
+	seconds := f.Count("default_retention_seconds")
+	f.Require(enabled || !f.Has("object_lock"),
+		`object lock cannot be disabled; "object_lock": true alone removes the default retention`)
+	f.Require(mode == model.NoRetention && seconds == 0 ||
+		enabled && mode != model.NoRetention && seconds > 0 && seconds <= model.MaxKeepSeconds,
+		`a default retention needs "object_lock": true, "default_retention_mode", and `+
 			`"default_retention_seconds" of at most 100 years`)
-	case !enabled:
-		return nil, nil
+	if !enabled {
+		return nil
 	}
-	return &messages.LockRule{Mode: uint32(mode), Seconds: seconds}, nil
+	return &messages.LockRule{Mode: uint32(mode), Seconds: seconds}
 }
 
 func directoryLockOf(rule *messages.LockRule) api.DirectoryLock {

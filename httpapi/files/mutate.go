@@ -1,9 +1,8 @@
 package files
 
 import (
+	"cmp"
 	"strings"
-
-	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
@@ -22,8 +21,7 @@ func Delete(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	if version, given := c.Params["version"]; given {
 		return deleteVersion(c, ctx, tenant, path, version)
 	}
@@ -37,11 +35,7 @@ func Delete(c *request.Call) error {
 	if err == nil {
 		err = result.Err("delete")
 	}
-	if err != nil {
-		return err
-	}
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	return c.AnswerEmpty(err)
 }
 
 // relocation is the body of a move or a copy.
@@ -51,24 +45,11 @@ type relocation struct {
 }
 
 func readRelocation(c *request.Call) (r relocation, err error) {
-	if r.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return r, err
-	}
-	obj, err := c.ReadObject("from", "to", "overwrite")
-	if err != nil {
-		return r, err
-	}
-	if r.from, err = obj.Path("from", model.CheckStoredPath); err != nil {
-		return r, err
-	}
-	if r.to, err = obj.Path("to", model.CheckPath); err != nil {
-		return r, err
-	}
-	if err := parse.CheckWritable(r.from, r.to); err != nil {
-		return r, err
-	}
-	r.overwrite, err = obj.Flag("overwrite")
-	return r, err
+	f := c.ReadObject("from", "to", "overwrite")
+	r.tenant, r.from, r.to = c.Tenant(), f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
+	f.Check(parse.CheckWritable(r.from, r.to))
+	r.overwrite = f.Flag("overwrite")
+	return r, f.Err
 }
 
 // Move answers POST /move: 200 with {from, path, version, modified_at}.
@@ -77,9 +58,7 @@ func Move(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	result, err := c.Env.Gateway.Move(ctx, r.tenant, r.from, r.to, r.overwrite)
+	result, err := c.Env.Gateway.Move(c.Context(), r.tenant, r.from, r.to, r.overwrite)
 	if err == nil {
 		err = result.Err("move")
 	}
@@ -98,9 +77,7 @@ func Copy(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(PutTime(c, -1))
-	defer cancel()
-	reply, err := c.Env.Gateway.Copy(ctx, r.tenant, r.from, r.to, r.overwrite)
+	reply, err := c.Env.Gateway.Copy(c.Within(PutTime(c, -1)), r.tenant, r.from, r.to, r.overwrite)
 	if err = PutError(reply, err); err != nil {
 		return err
 	}
@@ -110,15 +87,10 @@ func Copy(c *request.Call) error {
 // Retier answers POST /retier: 200 with the counts. If the time ran out, next says where to continue.
 func Retier(c *request.Call) error {
 	req, err := readRetier(c)
-	if err == nil {
-		err = parse.CheckWritable(req.Path, req.Prefix)
-	}
-	if err != nil {
+	if err := cmp.Or(err, parse.CheckWritable(req.Path, req.Prefix)); err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(PutTime(c, -1))
-	defer cancel()
-	result, err := c.Env.Gateway.Retier(ctx, req)
+	result, err := c.Env.Gateway.Retier(c.Within(PutTime(c, -1)), req)
 	if err != nil {
 		return err
 	}
@@ -134,41 +106,19 @@ func Retier(c *request.Call) error {
 }
 
 func readRetier(c *request.Call) (*model.RetierRequest, error) {
-	tenant, err := parse.Tenant(c.Headers.Tenant)
-	if err != nil {
-		return nil, err
+	f := c.ReadObject("path", "prefix", "after", "tier")
+	req := &model.RetierRequest{Tenant: c.Tenant(), Tier: f.Tier("tier")}
+	_, onePath := f.Object["path"]
+	_, prefix := f.Object["prefix"]
+	f.Require(onePath != prefix, `give either "path" or "prefix"`)
+	if onePath {
+		f.Require(!f.Has("after"), `the field "after" goes with "prefix": it is the "next" of the answer before`)
+		req.Path = f.Path("path", model.CheckStoredPath)
+		return req, f.Err
 	}
-	obj, err := c.ReadObject("path", "prefix", "after", "tier")
-	if err != nil {
-		return nil, err
-	}
-	req := &model.RetierRequest{Tenant: tenant}
-	if req.Tier, err = obj.Tier("tier"); err != nil {
-		return nil, err
-	}
-	_, onePath := obj["path"]
-	_, prefix := obj["prefix"]
-	switch {
-	case onePath == prefix:
-		return nil, parse.BadJSON("give either \"path\" or \"prefix\"")
-	case onePath && obj["after"] != nil:
-		return nil, parse.BadJSON("the field \"after\" goes with \"prefix\": it is the \"next\" of the answer before")
-	case onePath:
-		req.Path, err = obj.Path("path", model.CheckStoredPath)
-		return req, err
-	}
-	if req.Prefix, err = obj.Text("prefix"); err != nil {
-		return nil, err
-	}
-	if req.After, err = obj.Text("after"); err != nil {
-		return nil, err
-	}
-	if req.After != "" && !strings.HasPrefix(req.After, req.Prefix) {
-		return nil,
-			parse.BadJSON("the field \"after\" does not begin with \"prefix\"; it is the \"next\" of the answer before")
-	}
-	if req.Prefix == "" {
-		return nil, parse.BadJSON("the field \"prefix\" is empty; write \"/\" for all files")
-	}
-	return req, model.CheckPrefix(req.Prefix)
+	req.Prefix, req.After = f.Text("prefix"), f.Text("after")
+	f.Require(req.After == "" || strings.HasPrefix(req.After, req.Prefix),
+		`the field "after" does not begin with "prefix"; it is the "next" of the answer before`)
+	f.Require(req.Prefix != "", `the field "prefix" is empty; write "/" for all files`)
+	return req, cmp.Or(f.Err, model.CheckPrefix(req.Prefix))
 }

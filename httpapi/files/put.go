@@ -17,8 +17,7 @@ func Put(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := putContext(c, req.Size)
-	defer cancel()
+	ctx := putContext(c, req.Size)
 	if err := cond.ResolveDate(ctx, c.Env.Gateway, req.Tenant, req.Path); err != nil {
 		return err
 	}
@@ -49,9 +48,7 @@ func ExpectPut(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	return cond.precheck(ctx, c.Env.Gateway, req)
+	return cond.precheck(c.Context(), c.Env.Gateway, req)
 }
 
 // PutTime returns the deadline of a PUT: the time for its body at the minimum rate, one pause, and the gateway's own
@@ -146,9 +143,9 @@ func PutError(reply *messages.PutReply, err error) error {
 }
 
 // putContext returns the context of a PUT with a body of size bytes; -1 means unknown.
-func putContext(c *request.Call, size int64) (context.Context, context.CancelFunc) {
+func putContext(c *request.Call, size int64) context.Context {
 	if size < 0 || size > request.SmallFileBytes {
-		return c.Context(PutTime(c, size))
+		return c.Within(PutTime(c, size))
 	}
 	return c.SharedContext(&c.Env.SmallPuts, PutTime(c, request.SmallFileBytes))
 }

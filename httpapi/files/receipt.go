@@ -1,6 +1,8 @@
 package files
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -38,10 +40,7 @@ func CopiesWanted(tier model.Tier, factor uint32) uint32 {
 }
 
 func (r *Receipt) copiesWanted() uint32 {
-	if r.wanted > 0 {
-		return r.wanted
-	}
-	return CopiesWanted(model.Tier(r.row.Tier), r.factor)
+	return cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 }
 
 // replica is one worker's copy of a file. For a file in several volumes, durable and inSync must hold in each.
@@ -98,10 +97,7 @@ func addReplica(copies []replica, worker string, durable, inSync bool) []replica
 
 // Append appends the receipt in the form of docs/api.md "Files".
 func (r *Receipt) Append(dst []byte) []byte {
-	tier, asked := r.row.Tier, r.row.TierAsked
-	if asked == 0 {
-		asked = tier
-	}
+	tier, asked := r.row.Tier, cmp.Or(r.row.TierAsked, r.row.Tier)
 	copies, durable := replicas(r.volumes)
 	dst = append(dst, `{"path":`...)
 	dst = render.AppendJSONString(dst, r.path)
@@ -140,9 +136,9 @@ func (r *Receipt) Append(dst []byte) []byte {
 		dst = append(dst, `{"worker_id":`...)
 		dst = render.AppendJSONString(dst, c.worker)
 		dst = append(dst, `,"durable":`...)
-		dst = render.AppendJSONBool(dst, c.durable)
+		dst = strconv.AppendBool(dst, c.durable)
 		dst = append(dst, `,"in_sync":`...)
-		dst = render.AppendJSONBool(dst, c.inSync)
+		dst = strconv.AppendBool(dst, c.inSync)
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"volume_ids":[`...)
@@ -206,10 +202,7 @@ var (
 // licensedLess reports whether a file has fewer copies than its tier wants because the licence limited them when its
 // volumes were made.
 func (r *Receipt) licensedLess() bool {
-	for _, v := range r.volumes {
-		if v.LicensedCopies > 0 && v.LicensedCopies < r.copiesWanted() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.volumes, func(v *messages.VolumeRow) bool {
+		return v.LicensedCopies > 0 && v.LicensedCopies < r.copiesWanted()
+	})
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 )
@@ -58,7 +57,7 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 		st.segments = []segment{{Span: spans[0]}}
 	default:
 		status = fasthttp.StatusPartialContent
-		st.segments, contentType = layOutParts(spans, model.DecodeContentType(src.Row.ContentType), size)
+		st.segments, contentType = layOutParts(spans, contentTypeOf(src.Row), size)
 	}
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.Bytes()
@@ -178,9 +177,6 @@ func layOutParts(spans []parse.Span, contentType string, size int64) (segments [
 	var random [12]byte
 	_, _ = rand.Read(random[:]) // never fails (crypto/rand)
 	boundary := hex.EncodeToString(random[:])
-	if contentType == "" {
-		contentType = "application/octet-stream"
-	}
 	open := "--"
 	for _, s := range spans {
 		head := fmt.Sprintf("%s%s\r\nContent-Type: %s\r\nContent-Range: %s\r\n\r\n", open, boundary, contentType,

@@ -8,8 +8,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/valyala/fasthttp"
-
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
@@ -69,16 +67,12 @@ func deleteVersion(c *request.Call, ctx context.Context, tenant, path, version s
 	_, err = c.Env.Gateway.ChangeVersion(ctx, &messages.ChangeVersion{
 		Tenant: tenant, Path: path, VersionId: id, Action: messages.ChangeVersion_DELETE, BypassGovernance: bypass,
 	})
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return err
+	return c.AnswerEmpty(err)
 }
 
 // RollBack answers POST /rollback: 204.
 func RollBack(c *request.Call) (err error) {
-	change := &messages.ChangeVersion{Action: messages.ChangeVersion_ROLL_BACK}
-	if change.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return err
-	}
+	change := &messages.ChangeVersion{Tenant: c.Tenant(), Action: messages.ChangeVersion_ROLL_BACK}
 	text, err := c.ReadJSON()
 	if err != nil {
 		return err
@@ -86,11 +80,8 @@ func RollBack(c *request.Call) (err error) {
 	if change.Steps, err = decodeSteps(text); err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	_, err = c.Env.Gateway.ChangeVersion(ctx, change)
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return err
+	_, err = c.Env.Gateway.ChangeVersion(c.Context(), change)
+	return c.AnswerEmpty(err)
 }
 
 // decodeSteps reads the body of a rollback. A step without a version is refused: as 0 it would delete the file.
@@ -108,8 +99,8 @@ func decodeSteps(text []byte) ([]*messages.ChangeVersion_Step, error) {
 	for i, item := range items {
 		step, _ := item.(parse.Object)
 		path, hasPath := step["path"].(string)
-		version, err := step.Count("version")
-		if err != nil || !hasPath || step["version"] == nil || len(step) != 2 {
+		version, hasVersion := step.Count("version")
+		if !hasPath || !hasVersion || len(step) != 2 {
 			return nil, parse.BadJSON(form)
 		}
 		if err := parse.CheckWritable(path); err != nil {
@@ -234,32 +225,19 @@ func ListVersioning(c *request.Call) error {
 
 // ChangeVersioning answers PUT /versioning with the tenant's rules after the change.
 func ChangeVersioning(c *request.Call) error {
-	obj, err := c.ReadObject("prefix", "state", "keep_seconds",
+	f := c.ReadObject("prefix", "state", "keep_seconds",
 		"object_lock", "default_retention_mode", "default_retention_seconds")
-	if err != nil {
-		return err
-	}
-	name, _ := obj["state"].(string)
+	name, _ := f.Object["state"].(string)
 	state, known := versioningStates[name]
-	if !known {
-		return parse.BadJSON(`the field "state" must be "enabled", "suspended" or "off"`)
+	f.Require(known, `the field "state" must be "enabled", "suspended" or "off"`)
+	rule := &messages.SetVersioning{
+		Tenant: c.Tenant(), State: state, Prefix: f.Text("prefix"),
+		SetKeep: f.Has("keep_seconds"), KeepSeconds: f.Count("keep_seconds"), Lock: decodeLockRule(f),
 	}
-	rule := &messages.SetVersioning{State: state, SetKeep: obj["keep_seconds"] != nil}
-	if rule.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return err
+	if f.Err != nil {
+		return f.Err
 	}
-	if rule.Prefix, err = obj.Text("prefix"); err != nil {
-		return err
-	}
-	if rule.KeepSeconds, err = obj.Count("keep_seconds"); err != nil {
-		return err
-	}
-	if rule.Lock, err = decodeLockRule(obj); err != nil {
-		return err
-	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	if err := c.Env.Gateway.SetVersioning(ctx, rule); err != nil {
+	if err := c.Env.Gateway.SetVersioning(c.Context(), rule); err != nil {
 		return err
 	}
 	return ListVersioning(c)

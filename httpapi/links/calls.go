@@ -53,9 +53,7 @@ func ServeCall(c *request.Call) error {
 	if err := x.reserveAnswer(asked); err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	answer, err := c.Env.Config.Links.Serve(ctx, asked)
+	answer, err := c.Env.Config.Links.Serve(c.Context(), asked)
 	auditLinkCall(c, asked, err)
 	if err != nil {
 		return err

@@ -33,9 +33,7 @@ func Handler(serve func(Request, context.Context) error) func(*request.Call) err
 		case named && model.CheckTenant(name) != nil:
 			return parse.BadTarget("%q is not the name of a link; 'tiercel link ls' lists them", parse.Clip(name))
 		}
-		ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-		defer cancel()
-		return asLinkConfigError(serve(Request{c, c.Env.Config.Links, name}, ctx))
+		return asLinkConfigError(serve(Request{c, c.Env.Config.Links, name}, c.Context()))
 	}
 }
 
@@ -83,31 +81,23 @@ func (r Request) readLink(known ...string) (row *messages.LinkRow, given parse.O
 	if err != nil {
 		return nil, nil, err
 	}
-	if given, err = parse.DecodeTree(text); err != nil {
-		return nil, nil, err
-	}
-	for _, key := range given.Keys() {
+	f := parse.FieldsOf(parse.DecodeTree(text))
+	for _, key := range f.Object.Keys() {
 		if !slices.Contains(known, key) {
 			return nil, nil, parse.ErrUnknownField(key, known...)
 		}
 	}
-	name, badName := given.Text("name")
-	tenant, badTenant := given.Text("tenant")
-	prefixes, badPrefixes := given.Texts("prefixes")
-	endpoints, badEndpoints := given.Texts("endpoints")
-	token, badToken := given.Text("token_name")
-	limit, badLimit := given.Count(parse.BandwidthField)
-	mode, badMode := given.Text("mode")
-	if mode != "" && mode != oneWay && mode != twoWay {
-		badMode = parse.BadJSON("the field \"mode\" must be %s or %s", oneWay, twoWay)
-	}
-	return &messages.LinkRow{
+	row = &messages.LinkRow{
 		Scope: &messages.LinkScope{
-			Name: name, Tenant: cmp.Or(tenant, model.DefaultTenant), Prefixes: prefixes, TwoWay: mode == twoWay,
+			Name: f.Text("name"), Tenant: cmp.Or(f.Text("tenant"), model.DefaultTenant), Prefixes: f.Texts("prefixes"),
 		},
-		Dial:  &messages.LinkDial{Endpoints: endpoints, TokenName: token},
-		Terms: &messages.LinkTerms{Settings: &messages.LinkSettings{BytesPerSecond: limit}},
-	}, given, cmp.Or(badName, badTenant, badPrefixes, badEndpoints, badToken, badLimit, badMode)
+		Dial:  &messages.LinkDial{Endpoints: f.Texts("endpoints"), TokenName: f.Text("token_name")},
+		Terms: &messages.LinkTerms{Settings: &messages.LinkSettings{BytesPerSecond: f.Count(parse.BandwidthField)}},
+	}
+	mode := cmp.Or(f.Text("mode"), oneWay)
+	row.Scope.TwoWay = mode == twoWay
+	f.Require(mode == oneWay || mode == twoWay, `the field "mode" must be %s or %s`, oneWay, twoWay)
+	return row, f.Object, f.Err
 }
 
 // Add answers 201 with the link, and a dry run 200 with what would be copied.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/valyala/fasthttp"
 )
 
@@ -27,43 +28,32 @@ var statusClasses = [...]string{"", "1xx", "2xx", "3xx", "4xx", "5xx"}
 
 // New registers the metrics in reg.
 func New(reg *prometheus.Registry) *Metrics {
-	m := &Metrics{
-		Requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_requests_total", Help: "Requests answered, by status class.",
-		}, []string{"route", "method", "status"}),
-		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_errors_total", Help: "Errors answered, by the code of the API or of S3.",
-		}, []string{"route", "method", "code"}),
-		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+	auto := promauto.With(reg)
+	counter := func(name, help string, labels ...string) *prometheus.CounterVec {
+		return auto.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
+	}
+	single := func(name, help string) prometheus.Counter { return counter(name, help).WithLabelValues() }
+	return &Metrics{
+		Requests: counter("tiercel_http_requests_total", "Requests answered, by status class.",
+			"route", "method", "status"),
+		errors: counter("tiercel_http_errors_total", "Errors answered, by the code of the API or of S3.",
+			"route", "method", "code"),
+		duration: auto.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "tiercel_http_request_duration_seconds", Help: "Time from the header to the answer.",
 			Buckets: []float64{.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60},
 		}, []string{"route", "method"}),
-		BytesIn: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tiercel_http_received_bytes_total", Help: "Bytes read from clients, headers included.",
-		}),
-		BytesOut: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tiercel_http_sent_bytes_total", Help: "Bytes written to clients, headers included.",
-		}),
-		RefusedConnections: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_refused_connections_total",
-			Help: "Connections beyond a limit, by limit: total.",
-		}, []string{"limit"}),
-		Rejected: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "tiercel_http_admission_rejections_total",
-			Help: "Requests that exceeded their share of a resource, by resource.",
-		}, []string{"resource"}),
-		EvictedConnections: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tiercel_http_evicted_connections_total",
-			Help: "Idle or unauthenticated connections that were closed to make room for new ones.",
-		}),
-		CutResponses: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tiercel_http_cut_responses_total", Help: "Responses that ended before their declared length.",
-		}),
+		BytesIn:  single("tiercel_http_received_bytes_total", "Bytes read from clients, headers included."),
+		BytesOut: single("tiercel_http_sent_bytes_total", "Bytes written to clients, headers included."),
+		RefusedConnections: counter("tiercel_http_refused_connections_total",
+			"Connections beyond a limit, by limit: total.", "limit"),
+		RefusedRequests: counter("tiercel_http_refused_requests_total",
+			"Requests refused by authentication or authorization.", "reason"),
+		Rejected: counter("tiercel_http_admission_rejections_total",
+			"Requests that exceeded their share of a resource, by resource.", "resource"),
+		EvictedConnections: single("tiercel_http_evicted_connections_total",
+			"Idle or unauthenticated connections that were closed to make room for new ones."),
+		CutResponses: single("tiercel_http_cut_responses_total", "Responses that ended before their declared length."),
 	}
-	m.RefusedRequests = newRefusedRequests()
-	reg.MustRegister(m.Requests, m.errors, m.duration, m.Rejected, m.EvictedConnections)
-	reg.MustRegister(m.BytesIn, m.BytesOut, m.RefusedConnections, m.RefusedRequests, m.CutResponses)
-	return m
 }
 
 // Gauges registers gauges that are read on demand.
@@ -122,13 +112,6 @@ func (r *Route) CountError(code string) {
 		r.byCode[kept] = counter
 	}
 	counter.Inc()
-}
-
-func newRefusedRequests() *prometheus.CounterVec {
-	return prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "tiercel_http_refused_requests_total",
-		Help: "Requests refused by authentication or authorization.",
-	}, []string{"reason"})
 }
 
 // CountXMLError counts the code of an error response that is XML, as in S3.

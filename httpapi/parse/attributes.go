@@ -2,6 +2,7 @@ package parse
 
 import (
 	"bytes"
+	"slices"
 
 	"tiercel/cluster/model"
 )
@@ -114,10 +115,5 @@ func SaneRequestID(id []byte) bool {
 }
 
 func isVisibleASCII(s []byte) bool {
-	for _, c := range s {
-		if c <= ' ' || c >= 0x7f {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s, func(c byte) bool { return c <= ' ' || c >= 0x7f })
 }

@@ -1,9 +1,12 @@
 package parse
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 	"strconv"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -45,15 +48,7 @@ type TagList struct {
 // Matches reports whether the list holds the tag of row; weak tags count only
 // in a weak comparison (RFC 9110, 8.8.3.2).
 func (l TagList) Matches(row *messages.FileRow, weak bool) bool {
-	if l.Any {
-		return true
-	}
-	for _, t := range l.Tags {
-		if t.is(row) && (weak || !t.Weak) {
-			return true
-		}
-	}
-	return false
+	return l.Any || slices.ContainsFunc(l.Tags, func(t EntityTag) bool { return t.is(row) && (weak || !t.Weak) })
 }
 
 // maxTags bounds the members of one conditional header.
@@ -73,12 +68,7 @@ func ReadTagList(header string, value []byte) (TagList, error) {
 		return list, nil
 	}
 	for {
-		rest = TrimOWS(rest)
-		if len(rest) > 0 && rest[0] == ',' {
-			rest = rest[1:]
-			continue
-		}
-		if len(rest) == 0 {
+		if rest = bytes.TrimLeft(rest, " \t,"); len(rest) == 0 {
 			break
 		}
 		tag, after, ok := CutTag(rest)
@@ -122,25 +112,14 @@ func CutTag(s []byte) (tag EntityTag, rest []byte, ok bool) {
 // parseOurTag reads the opaque part of a tag as AppendETag wrote it, and nothing
 // else: a tag in capitals or with leading zeros was never given.
 func parseOurTag(s []byte) (version uint64, crc32c uint32, ok bool) {
-	n := len(s) - 9
-	if n < 1 || n > 16 || s[n] != '-' || s[0] == '0' {
+	first, second, _ := strings.Cut(string(s), "-")
+	version, _ = strconv.ParseUint(first, 16, 64) // the comparison below notices an error
+	sum, _ := strconv.ParseUint(second, 16, 32)
+	ours := AppendETag(make([]byte, 0, 32), version, uint32(sum))
+	if version == 0 || !bytes.Equal(ours[1:len(ours)-1], s) {
 		return 0, 0, false
 	}
-	for i, c := range s {
-		if i == n {
-			continue
-		}
-		digit, hex := fromHex(c)
-		if !hex || c >= 'A' && c <= 'F' {
-			return 0, 0, false
-		}
-		if i < n {
-			version = version<<4 | uint64(digit)
-		} else {
-			crc32c = crc32c<<4 | uint32(digit)
-		}
-	}
-	return version, crc32c, true
+	return version, uint32(sum), true
 }
 
 // AppendChecksum appends a crc32c as X-Checksum-Crc32c writes it: base64 of its

@@ -151,7 +151,8 @@ func FuzzJSONObject(f *testing.F) {
 		oracle.UseNumber() // one that no float can be is still a number
 		require.NoError(t, oracle.Decode(&want))
 		require.Len(t, obj, len(want))
-		if from, err := obj.Text("from"); err == nil && want["from"] != nil {
+		fields := FieldsOf(obj, nil)
+		if from := fields.Text("from"); fields.Err == nil && want["from"] != nil {
 			require.Equal(t, want["from"], from)
 		}
 	})

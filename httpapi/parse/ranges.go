@@ -3,7 +3,6 @@ package parse
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 
@@ -99,21 +98,8 @@ func parseRangeSpec(spec []byte, size int64) (s Span, within, ok bool) {
 
 // parseOffset reads decimal digits, and saturates at the largest int64.
 func parseOffset(s []byte) (int64, bool) {
-	if len(s) == 0 {
-		return 0, false
-	}
-	var v int64
-	for _, c := range s {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		if digit := int64(c - '0'); v > (math.MaxInt64-digit)/10 {
-			v = math.MaxInt64
-		} else {
-			v = v*10 + digit
-		}
-	}
-	return v, true
+	v, _ := strconv.ParseUint(string(s), 10, 63) // out of range, it returns the largest value
+	return int64(v), len(s) > 0 && len(bytes.Trim(s, "0123456789")) == 0
 }
 
 // coalesce leaves spans in the order asked for unless some overlap; then they
@@ -141,12 +127,7 @@ func coalesce(spans []Span) []Span {
 }
 
 func isToken(s []byte) bool {
-	for _, c := range s {
-		if !isTokenByte[c] {
-			return false
-		}
-	}
-	return len(s) > 0
+	return len(s) > 0 && !slices.ContainsFunc(s, func(c byte) bool { return !isTokenByte[c] })
 }
 
 func badRange() error {

@@ -2,6 +2,7 @@ package parse
 
 import (
 	"bytes"
+	"encoding/hex"
 
 	"tiercel/cluster/model"
 )
@@ -61,24 +62,9 @@ func DecodePath(raw []byte, check func(string) error) (string, error) {
 
 // unescape reads the escape %XX at the start of s.
 func unescape(s []byte) (byte, bool) {
-	if len(s) < 3 {
-		return 0, false
-	}
-	hi, ok1 := fromHex(s[1])
-	lo, ok2 := fromHex(s[2])
-	return hi<<4 | lo, ok1 && ok2
-}
-
-func fromHex(c byte) (byte, bool) {
-	switch {
-	case c >= '0' && c <= '9':
-		return c - '0', true
-	case c >= 'a' && c <= 'f':
-		return c - 'a' + 10, true
-	case c >= 'A' && c <= 'F':
-		return c - 'A' + 10, true
-	}
-	return 0, false
+	var b [1]byte
+	n, _ := hex.Decode(b[:], s[1:min(3, len(s))])
+	return b[0], n == 1
 }
 
 // BadTarget returns the error for an invalid request target.

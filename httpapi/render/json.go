@@ -1,7 +1,8 @@
 package render
 
 import (
-	"sort"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
@@ -52,13 +53,8 @@ func AppendJSONString(dst []byte, s string) []byte {
 
 // appendJSONMap appends m as an object with sorted keys.
 func appendJSONMap(dst []byte, m map[string]string) []byte {
-	keys := make([]string, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	sort.Strings(keys)
 	dst = append(dst, '{')
-	for i, k := range keys {
+	for i, k := range slices.Sorted(maps.Keys(m)) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
@@ -71,9 +67,6 @@ func appendJSONMap(dst []byte, m map[string]string) []byte {
 
 // AppendJSONUint appends v as a JSON number.
 func AppendJSONUint(dst []byte, v uint64) []byte { return strconv.AppendUint(dst, v, 10) }
-
-// AppendJSONBool appends v as a JSON boolean.
-func AppendJSONBool(dst []byte, v bool) []byte { return strconv.AppendBool(dst, v) }
 
 // AppendJSONTime appends milliseconds since 1970 as an RFC 3339 UTC string, null for zero.
 func AppendJSONTime(dst []byte, unixMS int64) []byte {

@@ -1,7 +1,6 @@
 package request
 
 import (
-	"cmp"
 	"time"
 
 	"tiercel/cluster/model"
@@ -34,7 +33,7 @@ func (c *Call) admitREST() error {
 	switch {
 	case !c.Who.Cluster():
 	case needs.Tenant:
-		claim.Owner = cmp.Or(string(c.Headers.Tenant), model.DefaultTenant)
+		claim.Owner = c.Tenant()
 	case needs == NeedLink:
 		claim.Owner = "link " + c.Who.Name // its tenant is in the body; no tenant has such a name
 	default:

@@ -44,14 +44,15 @@ type Call struct {
 	RequestID   []byte           // request id
 	idBuf       [parse.MaxRequestIDBytes]byte
 	Scratch     []byte
-	Digests     []parse.Digest // of the body, as the headers say
-	body        *Body          // nil until a handler reads it
-	reserved    Share          // for bodies that another protocol buffers
-	Streaming   bool           // a body stream will record the end of the request
-	withdrawn   bool           // only an Expect check; the handler records the request
-	longPath    bool           // only a file that S3 has stored can have the path
-	auditBody   []byte         // the JSON body, for the audit log
-	Failed      model.Code     // of the error that was answered
+	Digests     []parse.Digest       // of the body, as the headers say
+	body        *Body                // nil until a handler reads it
+	reserved    Share                // for bodies that another protocol buffers
+	Streaming   bool                 // a body stream will record the end of the request
+	withdrawn   bool                 // only an Expect check; the handler records the request
+	longPath    bool                 // only a file that S3 has stored can have the path
+	auditBody   []byte               // the JSON body, for the audit log
+	cancels     []context.CancelFunc // of the contexts that end with the call
+	Failed      model.Code           // of the error that was answered
 }
 
 var calls = sync.Pool{New: func() any { return new(Call) }}
@@ -136,6 +137,7 @@ func (c *Call) end() {
 	if !c.withdrawn && !c.Streaming {
 		c.Route.Metrics.Observe(c.HTTP.Response.StatusCode(), time.Since(c.Start))
 	}
+	c.endContexts()
 	c.audit()
 	c.finish()
 	if c.session.Revoked() != nil {
@@ -256,11 +258,6 @@ func (c *Call) AnswerJSON(status int) {
 	c.HTTP.Response.SetStatusCode(status)
 	c.HTTP.Response.Header.SetContentTypeBytes(render.TypeJSON)
 	c.HTTP.Response.SetBody(c.Scratch)
-}
-
-// Context returns a context that gives the gateway d for this request.
-func (c *Call) Context(d time.Duration) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(c.BaseContext(), d)
 }
 
 // AppendRequestID appends a unique request id: this process's random prefix and a counter.

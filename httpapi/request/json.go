@@ -16,22 +16,22 @@ import (
 // MaxJSONBytes bounds a JSON request body.
 const MaxJSONBytes = 64 << 10
 
-// ReadObject reads the JSON body of a request.
-func (c *Call) ReadObject(known ...string) (parse.Object, error) {
+// ReadObject reads the JSON body of a request. A failure is in Err of the result.
+func (c *Call) ReadObject(known ...string) *parse.Fields {
 	text, err := c.ReadJSON()
 	if err != nil {
-		return nil, err
+		return parse.FieldsOf(nil, err)
 	}
-	return parse.DecodeObject(text, known...)
+	return parse.FieldsOf(parse.DecodeObject(text, known...))
 }
 
 // ReadOptionalObject does the same for a request that may have no body.
-func (c *Call) ReadOptionalObject(known ...string) (parse.Object, error) {
+func (c *Call) ReadOptionalObject(known ...string) *parse.Fields {
 	text, err := c.ReadJSON()
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
-		return parse.Object{}, err
+		return parse.FieldsOf(parse.Object{}, err)
 	}
-	return parse.DecodeObject(text, known...)
+	return parse.FieldsOf(parse.DecodeObject(text, known...))
 }
 
 // ReadJSON reads a body that should be JSON.
@@ -72,6 +72,12 @@ func (c *Call) ExpectJSON() error {
 
 func errJSONTooLarge() error {
 	return model.Errorf(model.CodeTooLarge, "read body", "the JSON body may have at most %d bytes", MaxJSONBytes)
+}
+
+// AnswerEmpty answers 204 if err is nil. It returns err.
+func (c *Call) AnswerEmpty(err error) error {
+	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
+	return err
 }
 
 // AnswerValue writes a value as the JSON answer.

@@ -23,7 +23,7 @@ func Ask[R messages.Answer](ctx context.Context, gw backend.Gateway, request mes
 
 // Operate is Ask within the time that a request may take.
 func Operate[R messages.Answer](c *Call, request messages.Headed) (R, error) {
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
+	ctx, cancel := context.WithTimeout(c.BaseContext(), c.Env.Config.RequestTimeout)
 	defer cancel()
 	return Ask[R](ctx, c.Env.Gateway, request)
 }

@@ -35,9 +35,7 @@ func (c *Call) named(text string) string {
 		known := c.Env.names.Load()
 		if known.at.Before(c.Start) && (known.Name(id) == "" || time.Since(known.at) > namesMaxAge) {
 			c.Env.names.Store(&cachedNames{known.Table, time.Now()}) // also if the attempt fails
-			ctx, cancel := c.Context(namesTimeout)
-			defer cancel()
-			if reply, err := c.Env.Gateway.Cluster(ctx); err == nil {
+			if reply, err := c.Env.Gateway.Cluster(c.Within(namesTimeout)); err == nil {
 				c.Env.LearnNames(reply)
 			}
 		}

@@ -1,11 +1,15 @@
 package request
 
 import (
+	"cmp"
 	"strconv"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
 )
+
+// Tenant returns the tenant of a request whose route has Need.Tenant. authorize has validated it.
+func (c *Call) Tenant() string { return cmp.Or(string(c.Headers.Tenant), model.DefaultTenant) }
 
 // FilePath returns the tenant and the path of a request's file.
 func (c *Call) FilePath(check func(string) error) (tenant, path string, err error) {
@@ -18,8 +22,7 @@ func (c *Call) FilePath(check func(string) error) (tenant, path string, err erro
 			return "", "", err
 		}
 	}
-	tenant, err = parse.Tenant(c.Headers.Tenant)
-	return tenant, path, err
+	return c.Tenant(), path, nil
 }
 
 // Limit returns the query parameter "limit", from 1 to most, or usual if it is absent.

@@ -2,9 +2,30 @@ package request
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 )
+
+// Context returns a context that gives the gateway Config.RequestTimeout from now on. It ends with the call.
+func (c *Call) Context() context.Context { return c.Within(c.Env.Config.RequestTimeout) }
+
+// Within is Context with another timeout.
+func (c *Call) Within(d time.Duration) context.Context {
+	return c.own(context.WithTimeout(c.BaseContext(), d))
+}
+
+func (c *Call) own(ctx context.Context, cancel context.CancelFunc) context.Context {
+	c.cancels = append(c.cancels, cancel)
+	return ctx
+}
+
+func (c *Call) endContexts() {
+	for _, cancel := range c.cancels {
+		cancel()
+	}
+	c.cancels = slices.Delete(c.cancels, 0, len(c.cancels))
+}
 
 // SharedTimeout gives requests that begin at about the same time one context, so that they need no timer each.
 type SharedTimeout struct {
@@ -24,10 +45,10 @@ func (t *SharedTimeout) after(base context.Context, now time.Time, d time.Durati
 	return c
 }
 
-// SharedContext is Call.Context for frequent requests that leave no work behind which must be cancelled. All users of
+// SharedContext is Call.Within for frequent requests that leave no work behind which must be cancelled. All users of
 // one SharedTimeout pass the same d. A revocation does not end it; it ends the request's body and its connection.
-func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) (context.Context, context.CancelFunc) {
-	return t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d)
+func (c *Call) SharedContext(t *SharedTimeout, d time.Duration) context.Context {
+	return c.own(t.ForRequest(c.Env, c.WithSpan(c.Env.Base), c.Start, d))
 }
 
 // ForRequest is like after, but returns a separate context for a traced request, whose base context is not shared.

@@ -2,6 +2,7 @@ package uploads
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -40,8 +41,7 @@ func Complete(c *request.Call) error {
 	if len(m.sha256) > 0 {
 		timeout = files.PutTime(c, int64(m.size))
 	}
-	ctx, cancel := c.Context(timeout)
-	defer cancel()
+	ctx := c.Within(timeout)
 	u, id, err := requestedUpload(c)
 	if err != nil {
 		return err
@@ -82,35 +82,26 @@ func readCompletion(c *request.Call) (*completion, error) {
 		return nil,
 			parse.BadHeader("checksums of the file belong in the body; tier and metadata belong to POST /uploads")
 	}
-	obj, err := c.ReadObject("path", "size_bytes", "checksum_crc32c", "sha256")
-	if err != nil {
-		return nil, err
-	}
-	m := &completion{Call: c}
-	if m.tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return nil, err
-	}
-	if m.target, err = obj.Path("path", model.CheckPath); err != nil {
-		return nil, err
-	}
-	if m.size, err = obj.Count("size_bytes"); err != nil || obj["size_bytes"] == nil {
-		return nil, parse.BadJSON("the field \"size_bytes\" must be the size of the whole file")
-	}
-	if obj["checksum_crc32c"] != nil {
-		text, _ := obj["checksum_crc32c"].(string)
+	f := c.ReadObject("path", "size_bytes", "checksum_crc32c", "sha256")
+	m := &completion{Call: c, tenant: c.Tenant(), target: f.Path("path", model.CheckPath)}
+	var sized bool
+	m.size, sized = f.Object.Count("size_bytes")
+	f.Require(sized, `the field "size_bytes" must be the size of the whole file`)
+	if f.Has("checksum_crc32c") {
+		text, _ := f.Object["checksum_crc32c"].(string)
 		sum, err := parse.Checksum([]byte(text))
-		if m.crc = &sum; err != nil {
-			return nil, parse.BadJSON("the field \"checksum_crc32c\" must be the base64 of 4 bytes")
-		}
+		f.Require(err == nil, `the field "checksum_crc32c" must be the base64 of 4 bytes`)
+		m.crc = &sum
 	}
-	if obj["sha256"] != nil {
-		text, _ := obj["sha256"].(string)
-		if m.sha256, err = hex.DecodeString(text); err != nil || len(m.sha256) != sha256.Size {
-			return nil, parse.BadJSON("the field \"sha256\" must have 64 hexadecimal digits, as sha256sum prints them")
-		}
+	var err error
+	if f.Has("sha256") {
+		text, _ := f.Object["sha256"].(string)
+		m.sha256, err = hex.DecodeString(text)
+		f.Require(err == nil && len(m.sha256) == sha256.Size,
+			`the field "sha256" must have 64 hexadecimal digits, as sha256sum prints them`)
 	}
 	m.cond, err = files.ReadWriteConditions(&c.Headers, true)
-	return m, err
+	return m, cmp.Or(f.Err, err)
 }
 
 // choose returns the parts 1, 2, 3 and so on, until they reach the size of the file.

@@ -18,11 +18,9 @@ func PutPart(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(files.PutTime(c, req.Size))
-	defer cancel()
 	b := c.OpenBody(req.Size)
 	req.Body = b
-	row, err := u.PutPart(ctx, name, req)
+	row, err := u.PutPart(c.Within(files.PutTime(c, req.Size)), name, req)
 	if b.Close(); err != nil {
 		return cmp.Or(b.Failure(), err)
 	}

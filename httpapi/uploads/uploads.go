@@ -40,8 +40,8 @@ const (
 var uploadID = regexp.MustCompile(`^(` + uploadMark + `[0-9a-f]{32})-[0-9]{1,20}$`)
 
 // uploadNamed returns a resumable upload. Its record has the tier, type and metadata of the file.
-func uploadNamed(c *request.Call, tenant, name string) *multipart.Upload {
-	return &multipart.Upload{Store: c.Env.Gateway, Log: c.Env.Config.Logger, Tenant: tenant, Name: name,
+func uploadNamed(c *request.Call, name string) *multipart.Upload {
+	return &multipart.Upload{Store: c.Env.Gateway, Log: c.Env.Config.Logger, Tenant: c.Tenant(), Name: name,
 		OnlyNewParts: true}
 }
 
@@ -72,16 +72,12 @@ func describePart(at string, row *messages.FileRow) api.UploadPart {
 
 // requestedUpload returns the upload that the request names, and its id. It does not look it up.
 func requestedUpload(c *request.Call) (u *multipart.Upload, id string, err error) {
-	tenant, err := parse.Tenant(c.Headers.Tenant)
-	if err != nil {
-		return nil, "", err
-	}
 	id, _, _ = strings.Cut(string(c.Path[len(request.BasePath+"/uploads/"):]), "/")
 	match := uploadID.FindStringSubmatch(id)
 	if match == nil {
 		return nil, "", parse.BadTarget("%q is not an upload id; GET /uploads lists them", parse.Clip(id))
 	}
-	u = uploadNamed(c, tenant, match[1])
+	u = uploadNamed(c, match[1])
 	u.Owns = func(record *messages.FileRow) bool { return idOfUpload(u.Name, record) == id }
 	return u, id, nil
 }
@@ -92,9 +88,7 @@ func findUpload(c *request.Call) (*multipart.Upload, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	return u, u.Find(ctx)
+	return u, u.Find(c.Context())
 }
 
 // Begin answers POST /uploads: 201 with a new upload, or 200 with the one that has the same path and key.
@@ -103,10 +97,9 @@ func Begin(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
-	u := uploadNamed(c, req.Tenant, uploadMark+hex.EncodeToString(name[:16]))
+	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
 	if req.Tier == model.TierUnset { // the record gets the tier of the file, so one that cannot be written fails now
 		status, err := c.Env.Gateway.Cluster(ctx)
 		if err != nil {
@@ -140,9 +133,7 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	if err := cmp.Or(model.CheckPath(req.Path), parse.CheckWritable(req.Path)); err != nil {
 		return nil, parse.BadQuery("the parameter \"path\": %s", parse.MessageOf(err))
 	}
-	if req.Tenant, err = parse.Tenant(c.Headers.Tenant); err != nil {
-		return nil, err
-	}
+	req.Tenant = c.Tenant()
 	size, err := c.BodySize()
 	switch err = cmp.Or(err, files.ReadAttributes(c, req)); {
 	case err != nil:
@@ -170,9 +161,7 @@ func Show(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	a, err := describeUpload(ctx, u)
+	a, err := describeUpload(c.Context(), u)
 	if err != nil {
 		return err
 	}
@@ -184,22 +173,20 @@ func List(c *request.Call) (err error) {
 	req := &messages.List{
 		Header: &messages.Header{CheckedOnly: true}, Prefix: model.UploadsDir + uploadMark, Limit: uploadsPerPage,
 	}
-	req.Tenant, err = parse.Tenant(c.Headers.Tenant)
-	if err == nil && c.Params["cursor"] != "" {
+	if req.Tenant = c.Tenant(); c.Params["cursor"] != "" {
 		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, req.Prefix, "")
 	}
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
+	ctx := c.Context()
 	page, err := c.Env.Gateway.List(ctx, req)
 	if err != nil {
 		return err
 	}
 	list := api.UploadList{Uploads: make([]api.Upload, len(page.Files))}
 	for i, f := range page.Files {
-		u := uploadNamed(c, req.Tenant, path.Base(f.Path))
+		u := uploadNamed(c, path.Base(f.Path))
 		u.Record = f.Row
 		if list.Uploads[i], err = describeUpload(ctx, u); err != nil {
 			return err
@@ -218,11 +205,5 @@ func Abort(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := c.Context(c.Env.Config.RequestTimeout)
-	defer cancel()
-	if err := u.Abort(ctx); err != nil {
-		return err
-	}
-	c.HTTP.Response.SetStatusCode(fasthttp.StatusNoContent)
-	return nil
+	return c.AnswerEmpty(u.Abort(c.Context()))
 }

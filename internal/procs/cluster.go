@@ -1,12 +1,11 @@
 package procs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -76,9 +75,7 @@ const Timeout = 2 * time.Minute
 
 // prepare makes a cluster whose nodes have addresses and do not run yet.
 func prepare(opt Options) (*Cluster, error) {
-	if opt.ReadyWithin == 0 {
-		opt.ReadyWithin = Timeout
-	}
+	opt.ReadyWithin = cmp.Or(opt.ReadyWithin, Timeout)
 	c := &Cluster{opt: opt, client: &http.Client{Timeout: time.Minute, Transport: opt.transport()}}
 	c.quick = &http.Client{Timeout: 5 * time.Second, Transport: c.client.Transport}
 	if err := c.issueLicense(); err != nil {
@@ -156,10 +153,7 @@ func Move(nodes ...*Node) error {
 		return err
 	}
 	for i, n := range nodes {
-		ip := n.cluster.opt.IP
-		if ip == "" {
-			ip = "127.0.0.1"
-		}
+		ip := cmp.Or(n.cluster.opt.IP, "127.0.0.1")
 		n.HTTP, n.RPC = net.JoinHostPort(ip, strconv.Itoa(ports[2*i])), net.JoinHostPort(ip, strconv.Itoa(ports[2*i+1]))
 	}
 	return nil
@@ -213,13 +207,9 @@ func (c *Cluster) Stop() error {
 
 // WaitFormed waits until every node is ready and a master lists all workers as healthy.
 func (c *Cluster) WaitFormed(within time.Duration) error {
-	deadline := time.Now().Add(within)
 	var last error
-	for time.Now().Before(deadline) {
-		if last = c.formed(); last == nil {
-			return nil
-		}
-		time.Sleep(50 * time.Millisecond)
+	if Until(within, func() bool { last = c.formed(); return last == nil }) {
+		return nil
 	}
 	return fmt.Errorf("the cluster did not form within %v: %w", within, last)
 }
@@ -273,15 +263,8 @@ func (c *Cluster) Soon(n *Node, path string, into any) (err error) {
 }
 
 func (c *Cluster) get(client *http.Client, n *Node, path string, into any) error {
-	resp, err := client.Get(n.URL() + path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("GET %s of %s: %s", path, n, resp.Status)
-	}
-	return json.NewDecoder(resp.Body).Decode(into)
+	_, err := n.call(client, http.MethodGet, path, nil, "", into)
+	return err
 }
 
 // Until polls a condition ten times a second, and reports whether it became true in time.
@@ -300,37 +283,10 @@ func Until(within time.Duration, so func() bool) bool {
 func (c *Cluster) Do(n *Node, method, path string, header http.Header, body string, into any) (err error) {
 	Until(Timeout, func() bool {
 		var status int
-		status, err = c.once(n, method, path, header, body, into)
+		status, err = n.call(c.client, method, path, header, body, into)
 		return status != http.StatusServiceUnavailable
 	})
 	return err
-}
-
-func (c *Cluster) once(
-	n *Node, method, path string, header http.Header, body string, into any,
-) (status int, err error) {
-	req, err := http.NewRequest(method, n.URL()+path, strings.NewReader(body))
-	if err != nil {
-		return 0, err
-	}
-	for name, values := range header {
-		req.Header[name] = values
-	}
-	resp, err := c.client.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, 16<<20))
-	switch {
-	case err != nil:
-		return resp.StatusCode, err
-	case resp.StatusCode/100 != 2:
-		return resp.StatusCode, fmt.Errorf("%s %s of %s: %s %.500s", method, path, n, resp.Status, answer)
-	case into == nil:
-		return resp.StatusCode, nil
-	}
-	return resp.StatusCode, json.Unmarshal(answer, into)
 }
 
 // Master polls the nodes until one names a running master, and returns that master.

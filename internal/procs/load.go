@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net/http"
 	"strings"
@@ -266,20 +265,12 @@ func (l *Load) noteVersion(n *Node, path, key, answer string) {
 }
 
 func (w *writer) send(n *Node, method, path string, body []byte, key string) (int, string, error) {
-	req, err := http.NewRequest(method, n.URL()+"/files"+path, bytes.NewReader(body))
-	if err != nil {
-		return 0, "", err
-	}
+	header := http.Header{}
 	if method == http.MethodPut {
-		req.Header.Set("Idempotency-Key", key)
+		header.Set("Idempotency-Key", key)
 	}
-	resp, err := w.client.Do(req)
-	if err != nil {
-		return 0, "", err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	return resp.StatusCode, string(answer), err
+	status, answer, err := n.exchange(w.client, method, "/files"+path, header, body)
+	return status, string(answer), err
 }
 
 // Verify reads every path through every node, and compares it with the acknowledged state.
@@ -307,20 +298,15 @@ func (w *writer) verify(n *Node, f *file) (err error) {
 }
 
 func (w *writer) readBack(n *Node, f *file) (again bool, err error) {
-	resp, err := w.client.Get(n.URL() + "/files" + f.path)
-	if err != nil {
-		return false, fmt.Errorf("GET %s through %s: %w", f.path, n, err)
-	}
-	defer func() { _ = resp.Body.Close() }()
-	got, err := io.ReadAll(resp.Body)
+	status, got, err := n.exchange(w.client, http.MethodGet, "/files"+f.path, nil, nil)
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("GET %s through %s: %w", f.path, n, err)
-	case f.content == nil && resp.StatusCode == http.StatusNotFound:
+	case f.content == nil && status == http.StatusNotFound:
 		return false, nil
-	case resp.StatusCode != http.StatusOK:
-		return resp.StatusCode == http.StatusServiceUnavailable,
-			fmt.Errorf("GET %s through %s: %d %.300s; %d bytes were acknowledged", f.path, n, resp.StatusCode, got,
+	case status != http.StatusOK:
+		return status == http.StatusServiceUnavailable,
+			fmt.Errorf("GET %s through %s: %d %.300s; %d bytes were acknowledged", f.path, n, status, got,
 				len(f.content))
 	case !bytes.Equal(got, f.content):
 		return false, fmt.Errorf("GET %s through %s: %d bytes, not the %d that were acknowledged", f.path, n, len(got),

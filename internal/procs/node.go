@@ -1,8 +1,12 @@
 package procs
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -161,4 +165,36 @@ func (n *Node) Stop(within time.Duration) error {
 		return fmt.Errorf("%s %w", n, err)
 	}
 	return nil
+}
+
+// maxResponseBytes limits what exchange reads.
+const maxResponseBytes = 64 << 20
+
+// exchange sends one request to a path of the API, and reads the response.
+func (n *Node) exchange(client *http.Client, method, path string, h http.Header, body []byte) (int, []byte, error) {
+	req, err := http.NewRequest(method, n.URL()+path, bytes.NewReader(body))
+	if err != nil {
+		return 0, nil, err
+	}
+	maps.Copy(req.Header, h)
+	resp, err := client.Do(req)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	return resp.StatusCode, answer, err
+}
+
+// call is one attempt of Cluster.Do. It returns the status.
+func (n *Node) call(client *http.Client, method, path string, header http.Header, body string, into any) (int, error) {
+	status, answer, err := n.exchange(client, method, path, header, []byte(body))
+	switch {
+	case err != nil:
+	case status/100 != 2:
+		err = fmt.Errorf("%s %s of %s: %d %s %.500s", method, path, n, status, http.StatusText(status), answer)
+	case into != nil:
+		err = json.Unmarshal(answer, into)
+	}
+	return status, err
 }

@@ -2,12 +2,15 @@ package tidy
 
 import (
 	"go/ast"
+	"slices"
 	"strings"
 )
 
 // confined reports whether a package holds rules or actors: code that the
 // simulation runs and must be able to repeat.
 func confined(dir string) bool { return under(dir, "cluster") || under(dir, "actors") }
+
+func (f *file) confined() bool { return !f.test && confined(f.dir) }
 
 // ban refuses some names of one import path.
 type ban struct {
@@ -48,71 +51,39 @@ func (b ban) bansName(name string) bool {
 	return hasWord(b.names, name)
 }
 
-func hasWord(list, word string) bool {
-	for w := range strings.FieldsSeq(list) {
-		if w == word {
-			return true
-		}
-	}
-	return false
-}
+func hasWord(list, word string) bool { return slices.Contains(strings.Fields(list), word) }
 
-// forbid makes the check of one rule of bans. A dot import or a blank one of a
-// banned package hides what is used and is refused whole.
-func forbid(name string) func(*Tree) []Violation {
+// forbid makes the check of one rule of bans. A dot import of a banned package hides what is used and is refused whole.
+func forbid(rule string) func(*Tree) []Violation {
 	return func(t *Tree) []Violation {
-		var found []Violation
-		for _, f := range t.files {
-			if f.test || !confined(f.dir) {
-				continue
-			}
+		return inspect(t, (*file).confined, func(f *file, n ast.Node) string {
+			_, whole := n.(*ast.File)
+			pkg, name, selected := f.selected(n)
 			for _, b := range bans {
-				if b.rule == name {
-					found = append(found, t.uses(f, b)...)
+				switch {
+				case b.rule != rule:
+				case whole && f.imports["."] == b.pkg:
+					return "dot import of " + b.pkg + " hides its uses; " + b.instead
+				case selected && pkg == b.pkg && b.bansName(name):
+					return pkg + "." + name + " is forbidden here; " + b.instead
 				}
 			}
-		}
-		return found
-	}
-}
-
-// uses finds the uses in f of names that b bans.
-func (t *Tree) uses(f *file, b ban) []Violation {
-	var found []Violation
-	if f.imports["."] == b.pkg {
-		found = append(found, Violation{
-			Path: f.path, Line: 1, Text: "dot import of " + b.pkg + " hides its uses; " + b.instead,
+			return ""
 		})
 	}
-	ast.Inspect(f.ast, func(n ast.Node) bool {
-		e, isExpr := n.(ast.Expr)
-		if !isExpr {
-			return true
-		}
-		if pkg, name, ok := f.selected(e); ok && pkg == b.pkg && b.bansName(name) {
-			found = append(found, Violation{
-				Path: f.path, Line: t.line(n.Pos()), Text: pkg + "." + name + " is forbidden here; " + b.instead,
-			})
-		}
-		return true
-	})
-	return found
 }
 
 // checkGoStatements refuses goroutines in confined packages.
 func checkGoStatements(t *Tree) []Violation {
-	return t.confinedNodes(func(_ *file, n ast.Node) string {
-		if _, ok := n.(*ast.GoStmt); ok {
-			return "no goroutines here; hand blocking work to the context's Offload, its result comes back as a message"
-		}
-		return ""
+	return inspect(t, (*file).confined, func(*file, *ast.GoStmt) string {
+		return "no goroutines here; hand blocking work to the context's Offload, its result comes back as a message"
 	})
 }
 
 // checkFutures refuses protoactor's futures, which block the caller.
 func checkFutures(t *Tree) []Violation {
 	const instead = "an actor never waits; request, keep the request id in a map, and handle the reply"
-	return t.confinedNodes(func(f *file, n ast.Node) string {
+	return inspect(t, (*file).confined, func(f *file, n ast.Node) string {
 		switch n := n.(type) {
 		case *ast.CallExpr:
 			if sel, ok := n.Fun.(*ast.SelectorExpr); ok && sel.Sel.Name == "Result" && len(n.Args) == 0 {
@@ -129,24 +100,4 @@ func checkFutures(t *Tree) []Violation {
 		}
 		return ""
 	})
-}
-
-// confinedNodes calls judge for every node of confined, non-test files.
-func (t *Tree) confinedNodes(judge func(*file, ast.Node) string) []Violation {
-	var found []Violation
-	for _, f := range t.files {
-		if f.test || !confined(f.dir) {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if n == nil {
-				return false
-			}
-			if text := judge(f, n); text != "" {
-				found = append(found, Violation{Path: f.path, Line: t.line(n.Pos()), Text: text})
-			}
-			return true
-		})
-	}
-	return found
 }

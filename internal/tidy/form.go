@@ -66,27 +66,15 @@ func checkMarkers(t *Tree) []Violation {
 
 // checkPrints keeps standard output for commands.
 func checkPrints(t *Tree) []Violation {
-	var found []Violation
-	for _, f := range t.files {
-		if f.test || f.generated || f.ast.Name.Name == "main" || under(f.dir, "cmd") {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			call, ok := n.(*ast.CallExpr)
-			if !ok {
-				return true
-			}
-			name := printed(f, call)
-			if name != "" {
-				found = append(found, Violation{
-					Path: f.path, Line: t.line(n.Pos()),
-					Text: name + " writes to the terminal; return an error, or log with the logger that was passed in",
-				})
-			}
-			return true
-		})
+	library := func(f *file) bool {
+		return !f.test && !f.generated && f.ast.Name.Name != "main" && !under(f.dir, "cmd")
 	}
-	return found
+	return inspect(t, library, func(f *file, call *ast.CallExpr) string {
+		if name := printed(f, call); name != "" {
+			return name + " writes to the terminal; return an error, or log with the logger that was passed in"
+		}
+		return ""
+	})
 }
 
 // printed names the printing function a call goes to, or nothing.
@@ -106,7 +94,7 @@ func printed(f *file, call *ast.CallExpr) string {
 
 // checkSkips refuses tests that do not run.
 func checkSkips(t *Tree) []Violation {
-	return t.testCalls(func(_ *file, call *ast.CallExpr) string {
+	return inspect(t, isTest, func(_ *file, call *ast.CallExpr) string {
 		sel, ok := call.Fun.(*ast.SelectorExpr)
 		if !ok || !hasWord("Skip Skipf SkipNow", sel.Sel.Name) {
 			return ""
@@ -120,7 +108,7 @@ func checkSkips(t *Tree) []Violation {
 
 // checkSleeps refuses tests that wait for the wall clock.
 func checkSleeps(t *Tree) []Violation {
-	return t.testCalls(func(f *file, call *ast.CallExpr) string {
+	return inspect(t, isTest, func(f *file, call *ast.CallExpr) string {
 		if pkg, name, ok := f.selected(call.Fun); ok && pkg == "time" && name == "Sleep" {
 			return "a sleeping test is slow or flaky; step the simulated world to a condition, or wait on a channel"
 		}
@@ -128,21 +116,4 @@ func checkSleeps(t *Tree) []Violation {
 	})
 }
 
-// testCalls calls judge for every call in test files.
-func (t *Tree) testCalls(judge func(*file, *ast.CallExpr) string) []Violation {
-	var found []Violation
-	for _, f := range t.files {
-		if !f.test {
-			continue
-		}
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok {
-				if text := judge(f, call); text != "" {
-					found = append(found, Violation{Path: f.path, Line: t.line(call.Pos()), Text: text})
-				}
-			}
-			return true
-		})
-	}
-	return found
-}
+func isTest(f *file) bool { return f.test }

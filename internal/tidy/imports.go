@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -169,10 +170,8 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	if f.test {
 		allowed = append(append([]string(nil), l.may...), l.tests...)
 	}
-	for _, pattern := range allowed {
-		if matches(inner, pattern) {
-			return ""
-		}
+	if slices.ContainsFunc(allowed, func(pattern string) bool { return matches(inner, pattern) }) {
+		return ""
 	}
 	if under(f.dir, "cluster") && path.Dir(inner) == "cluster" {
 		if f.dir != "cluster/model" && strings.Contains(t.packageComment(f.dir), inner) {

@@ -29,34 +29,16 @@ func checkFileLengths(t *Tree) []Violation {
 
 // checkFunctionLengths reports functions that exceed their line limit.
 func checkFunctionLengths(t *Tree) []Violation {
-	var found []Violation
-	for _, f := range t.files {
-		if f.generated {
-			continue
-		}
-		limit := maxFunctionLines
+	return inspect(t, func(f *file) bool { return !f.generated }, func(f *file, fn *ast.FuncDecl) string {
+		lines, limit := t.line(fn.End())-t.line(fn.Pos())+1, maxFunctionLines
 		if f.test {
-			limit = maxTestFunctionLines
+			lines, limit = lines-t.tableLines(fn), maxTestFunctionLines
 		}
-		for _, d := range f.ast.Decls {
-			fn, ok := d.(*ast.FuncDecl)
-			if !ok {
-				continue
-			}
-			lines := t.line(fn.End()) - t.line(fn.Pos()) + 1
-			if f.test {
-				lines -= t.tableLines(fn)
-			}
-			if lines > limit {
-				found = append(found, Violation{
-					Path: f.path, Line: t.line(fn.Pos()),
-					Text: fmt.Sprintf("%s has %d lines, at most %d; name its steps as functions", fn.Name.Name,
-						lines, limit),
-				})
-			}
+		if lines > limit {
+			return fmt.Sprintf("%s has %d lines, at most %d; name its steps as functions", fn.Name.Name, lines, limit)
 		}
-	}
-	return found
+		return ""
+	})
 }
 
 // tableLines counts the lines inside the outermost slice, array and map

@@ -145,32 +145,29 @@ func (j *orderChecker) overMap(f *file, x ast.Expr) bool {
 	return isMap
 }
 
-// sends reports whether a call in n sends, directly or through this package.
-func (j *orderChecker) sends(n ast.Node) bool {
-	found := false
-	ast.Inspect(n, func(n ast.Node) bool {
-		call, ok := n.(*ast.CallExpr)
-		if !ok || found {
-			return !found
-		}
-		var name *ast.Ident
-		switch fun := call.Fun.(type) {
-		case *ast.SelectorExpr:
-			name = fun.Sel
-		case *ast.Ident:
-			name = fun
-		default:
+// contains reports whether a node of type N within root matches.
+func contains[N ast.Node](root ast.Node, match func(N) bool) bool {
+	for node := range ast.Preorder(root) {
+		if n, ok := node.(N); ok && match(n) {
 			return true
 		}
-		if fn, local := j.bodies[j.info.Uses[name]]; local && j.info.Uses[name] != nil {
-			found = j.functionSends(fn)
-			return !found
+	}
+	return false
+}
+
+// sends reports whether a call in n sends, directly or through this package.
+func (j *orderChecker) sends(n ast.Node) bool {
+	return contains(n, func(call *ast.CallExpr) bool {
+		name, _ := call.Fun.(*ast.Ident)
+		sel, method := call.Fun.(*ast.SelectorExpr)
+		if method {
+			name = sel.Sel
 		}
-		_, method := call.Fun.(*ast.SelectorExpr)
-		found = method && sendsByName(name.Name, len(call.Args))
-		return !found
+		if fn, local := j.bodies[j.info.Uses[name]]; local && j.info.Uses[name] != nil {
+			return j.functionSends(fn)
+		}
+		return method && sendsByName(name.Name, len(call.Args))
 	})
-	return found
 }
 
 // sendsByName tells the context's methods from others of the same name:
@@ -193,22 +190,14 @@ func (j *orderChecker) functionSends(fn *ast.FuncDecl) bool {
 
 // collects reports whether a slice that outlives the loop grows in its body.
 func collects(body *ast.BlockStmt) bool {
-	found := false
-	ast.Inspect(body, func(n ast.Node) bool {
-		as, ok := n.(*ast.AssignStmt)
-		if !ok || as.Tok != token.ASSIGN || len(as.Rhs) != 1 {
-			return !found
-		}
+	return contains(body, func(as *ast.AssignStmt) bool {
 		call, ok := as.Rhs[0].(*ast.CallExpr)
-		if !ok {
-			return !found
+		if !ok || as.Tok != token.ASSIGN || len(as.Rhs) != 1 {
+			return false
 		}
-		if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "append" && outlives(as.Lhs[0], body) {
-			found = true
-		}
-		return !found
+		id, ok := call.Fun.(*ast.Ident)
+		return ok && id.Name == "append" && outlives(as.Lhs[0], body)
 	})
-	return found
 }
 
 // outlives reports whether the variable was declared before the loop. A slice
@@ -225,13 +214,8 @@ func outlives(target ast.Expr, body *ast.BlockStmt) bool {
 
 // sorts reports whether a function puts anything in order.
 func sorts(f *file, body *ast.BlockStmt) bool {
-	found := false
-	ast.Inspect(body, func(n ast.Node) bool {
-		if e, ok := n.(ast.Expr); ok {
-			pkg, name, imported := f.selected(e)
-			found = found || imported && (pkg == "sort" || pkg == "slices" && strings.HasPrefix(name, "Sort"))
-		}
-		return !found
+	return contains(body, func(e *ast.SelectorExpr) bool {
+		pkg, name, imported := f.selected(e)
+		return imported && (pkg == "sort" || pkg == "slices" && strings.HasPrefix(name, "Sort"))
 	})
-	return found
 }

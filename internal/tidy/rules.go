@@ -1,8 +1,9 @@
 package tidy
 
 import (
+	"cmp"
 	"fmt"
-	"sort"
+	"slices"
 )
 
 // Violation is one place that breaks a rule.
@@ -62,15 +63,8 @@ func check(t *Tree, table []exception) []Violation {
 		}
 	}
 	found = append(found, staleExceptions(t, table)...)
-	sort.Slice(found, func(i, j int) bool {
-		a, b := found[i], found[j]
-		if a.Path != b.Path {
-			return a.Path < b.Path
-		}
-		if a.Line != b.Line {
-			return a.Line < b.Line
-		}
-		return a.Rule < b.Rule
+	slices.SortFunc(found, func(a, b Violation) int {
+		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Rule, b.Rule))
 	})
 	return found
 }

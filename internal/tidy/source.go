@@ -6,10 +6,11 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"regexp"
-	"sort"
+	"slices"
 	"strings"
 )
 
@@ -73,12 +74,7 @@ func Load(root string) (*Tree, error) {
 func parse(texts map[string]string) (*Tree, error) {
 	t := &Tree{fset: token.NewFileSet(), packages: make(map[string][]int), protos: make(map[string]string)}
 	t.documents, t.texts = make(map[string]string), texts
-	names := make([]string, 0, len(texts))
-	for name := range texts {
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		if under(name, ".ci") || strings.Contains(name, "/testdata/") {
 			continue // not part of the module; only its references are checked
 		}
@@ -136,17 +132,27 @@ func isMajorVersion(name string) bool {
 func (t *Tree) line(pos token.Pos) int { return t.fset.Position(pos).Line }
 
 // dirs returns the directories that hold Go files, sorted.
-func (t *Tree) dirs() []string {
-	dirs := make([]string, 0, len(t.packages))
-	for dir := range t.packages {
-		dirs = append(dirs, dir)
+func (t *Tree) dirs() []string { return slices.Sorted(maps.Keys(t.packages)) }
+
+// inspect calls judge for each node of type N in the chosen files. A result that is not empty is a violation.
+func inspect[N ast.Node](t *Tree, chosen func(*file) bool, judge func(*file, N) string) (found []Violation) {
+	for _, f := range t.files {
+		if !chosen(f) {
+			continue
+		}
+		for node := range ast.Preorder(f.ast) {
+			if n, ok := node.(N); ok {
+				if text := judge(f, n); text != "" {
+					found = append(found, Violation{Path: f.path, Line: t.line(n.Pos()), Text: text})
+				}
+			}
+		}
 	}
-	sort.Strings(dirs)
-	return dirs
+	return found
 }
 
 // selected returns the import path and name when e is pkg.Name of an import of f.
-func (f *file) selected(e ast.Expr) (pkg, name string, ok bool) {
+func (f *file) selected(e ast.Node) (pkg, name string, ok bool) {
 	sel, isSel := e.(*ast.SelectorExpr)
 	if !isSel {
 		return "", "", false

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -44,11 +45,7 @@ func WithFlagError(err error, flags *pflag.FlagSet, environ []string) error {
 
 // UnknownVariables returns an error for variables that look like typos of the client's variables. Others are ignored.
 func UnknownVariables(environ []string) error {
-	verbs := make([]string, 0, len(verbVariables))
-	for name := range verbVariables {
-		verbs = append(verbs, name)
-	}
-	slices.Sort(verbs)
+	verbs := slices.Sorted(maps.Keys(verbVariables))
 	var problems Problems
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")

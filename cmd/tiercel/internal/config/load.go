@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -95,11 +97,7 @@ func loadLayers(flags *pflag.FlagSet, environ []string) ([]layer, Problems) {
 	envLayer, found := loadEnviron(environ)
 	problems = append(problems, found...)
 
-	path := envLayer.values.String(configFlag)
-	if given := flagLayer.values.String(configFlag); given != "" {
-		path = given
-	}
-	fileLayer, found := loadFile(path)
+	fileLayer, found := loadFile(cmp.Or(flagLayer.values.String(configFlag), envLayer.values.String(configFlag)))
 	return []layer{flagLayer, envLayer, fileLayer}, append(problems, found...)
 }
 
@@ -132,17 +130,14 @@ func EnvName(key string) string {
 
 func loadEnviron(environ []string) (layer, Problems) {
 	l := layer{koanf.New("."), EnvName}
-	known := map[string]bool{configFlag: true}
-	for _, n := range names() {
-		known[n] = true
-	}
+	known := append(names(), configFlag)
 	var problems Problems
 	provider := env.Provider(".", env.Opt{
 		Prefix:      EnvPrefix,
 		EnvironFunc: func() []string { return environ },
 		TransformFunc: func(name, value string) (string, any) {
 			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, EnvPrefix)), "_", "-")
-			if known[key] && name == EnvName(key) {
+			if slices.Contains(known, key) && name == EnvName(key) {
 				return key, value
 			}
 			if !verbVariables[key] && !isServiceLink(name, value) {
@@ -200,12 +195,7 @@ func loadFile(path string) (layer, Problems) {
 		}
 	}
 	var problems Problems
-	keys := make([]string, 0, len(content))
-	for key := range content {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(content)) {
 		text, ok := scalar(content[key])
 		switch {
 		case !slices.Contains(names(), key):

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -226,19 +227,13 @@ func parseDir(dst *string, v string) error {
 	if v == "" {
 		return errors.New("must name a directory")
 	}
-	if strings.ContainsRune(v, 0) {
-		return errors.New("must not contain a NUL byte")
-	}
-	*dst = v
-	return nil
+	return parsePath(dst, v)
 }
 
 func parseOneOf(dst *string, v string, allowed ...string) error {
-	for _, a := range allowed {
-		if v == a {
-			*dst = v
-			return nil
-		}
+	if slices.Contains(allowed, v) {
+		*dst = v
+		return nil
 	}
 	return fmt.Errorf("%q is not one of %s", v, strings.Join(allowed, ", "))
 }

@@ -24,13 +24,20 @@ func askActor[R messages.Headed](ctx context.Context, s *serving, to *actor.PID,
 	return reply
 }
 
+// sleep waits for d, or until ctx ends. It reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
 // poll calls done until it returns true or ctx ends, and returns its last result.
 func poll(ctx context.Context, done func() bool) bool {
 	for !done() {
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, pollEvery) {
 			return false
-		case <-time.After(pollEvery):
 		}
 	}
 	return true

@@ -118,9 +118,7 @@ func (s *serving) offerLicense(ctx context.Context) {
 			s.log.Warn("the licence given with --license was not installed", "error", err)
 			return
 		}
-		select {
-		case <-time.After(offerPause):
-		case <-ctx.Done():
+		if !sleep(ctx, offerPause) {
 			return
 		}
 	}

@@ -88,13 +88,7 @@ func (*linkEnv) Now() time.Time { return time.Now() }
 func (*linkEnv) Random() uint64 { return rand.Uint64() }
 
 // Sleep implements links.Env.
-func (*linkEnv) Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
+func (*linkEnv) Sleep(ctx context.Context, d time.Duration) bool { return sleep(ctx, d) }
 
 // Timeout implements links.Env.
 func (*linkEnv) Timeout(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {

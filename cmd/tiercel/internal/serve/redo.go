@@ -35,9 +35,6 @@ func (s *serving) redo(ctx context.Context) {
 		if err == nil {
 			return
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(redoAgain):
-		}
+		sleep(ctx, redoAgain)
 	}
 }

@@ -38,9 +38,6 @@ func (s *serving) samePorts() (args []string) {
 }
 
 func portOf(address string) string {
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return ""
-	}
+	_, port, _ := net.SplitHostPort(address) // empty after an error
 	return port
 }

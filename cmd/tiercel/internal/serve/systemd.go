@@ -31,10 +31,7 @@ func (s *serving) notifySystemd(ctx context.Context) (stop func()) {
 				last = state
 				s.notify(socket, state)
 			}
-			select {
-			case <-running.Done():
-			case <-time.After(notifyEvery):
-			}
+			sleep(running, notifyEvery)
 		}
 		if ctx.Err() != nil { // not for a node that halts: it may start again in this process
 			s.notify(socket, "STOPPING=1\nSTATUS=stopping")

@@ -3,7 +3,6 @@ package serve
 import (
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"tiercel/cluster/warning"
 	"tiercel/messages"
@@ -33,13 +32,8 @@ func (s *serving) watchWarnings() func() []*messages.Warning {
 	var ofFiles atomic.Pointer[[]*messages.Warning]
 	ofFiles.Store(new(s.fileWarnings()))
 	s.secrets.watches.Go(func() {
-		for {
-			select {
-			case <-time.After(reloadInterval):
-				ofFiles.Store(new(s.fileWarnings()))
-			case <-s.secrets.base.Done():
-				return
-			}
+		for sleep(s.secrets.base, reloadInterval) {
+			ofFiles.Store(new(s.fileWarnings()))
 		}
 	})
 	return func() []*messages.Warning {

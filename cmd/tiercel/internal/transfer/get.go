@@ -126,7 +126,7 @@ func (g *getter) single(ctx context.Context, file api.File, dst string) error {
 func (g *getter) stream(ctx context.Context, file api.File, w io.Writer) {
 	info, err := g.c.GetVersion(ctx, file.Path, g.version(file), &streamSink{w: w}, tiercel.Resume{},
 		g.o.Progress.Moved)
-	g.count(file.Path, info, err)
+	g.tally.count(file.Path, info.SizeBytes, err)
 }
 
 // tree fetches all files below source.
@@ -178,14 +178,6 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 		g.tally.fail(prefix, fmt.Errorf("the listing broke off: %w", err))
 	}
 	return nil
-}
-
-func (g *getter) count(path string, info tiercel.Info, err error) {
-	if err != nil {
-		g.tally.fail(path, err)
-		return
-	}
-	g.tally.done(info.SizeBytes)
 }
 
 // openRoot creates and opens the target directory. All writes are confined to it.

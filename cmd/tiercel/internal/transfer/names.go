@@ -45,14 +45,11 @@ func checkRemote(dst string, check func(string) error) error {
 	if dst == "/" {
 		return nil
 	}
-	if err := check(strings.TrimSuffix(dst, "/")); err != nil {
-		var e *model.Error
-		if errors.As(err, &e) {
-			return usagef("%q: %s", dst, e.Message)
-		}
-		return err
+	err := check(strings.TrimSuffix(dst, "/"))
+	if e, coded := errors.AsType[*model.Error](err); coded {
+		return usagef("%q: %s", dst, e.Message)
 	}
-	return nil
+	return err
 }
 
 // checkSources refuses a list of sources that do not fit the target.

@@ -60,7 +60,7 @@ func (g *getter) file(ctx context.Context, root *os.Root, file api.File, name st
 		}
 		err = errors.Join(err, failed)
 	}
-	g.count(file.Path, info, err)
+	g.tally.count(file.Path, info.SizeBytes, err)
 }
 
 // storedReadOnly reports whether a local file is read-only just as the stored one is. An earlier get has made it so,

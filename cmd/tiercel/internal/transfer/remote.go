@@ -138,11 +138,7 @@ func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o Relocat
 		case model.CodeOf(err) == model.CodeNotFound:
 			err = noFile(run, c, "look up", from, false)
 		}
-		if err != nil {
-			t.fail(from, err)
-		} else {
-			t.done(info.SizeBytes)
-		}
+		t.count(from, info.SizeBytes, err)
 		return t.summary(ctx), nil
 	}
 	prefix := strings.TrimSuffix(from, "/") + "/"
@@ -162,11 +158,7 @@ func Relocate(ctx context.Context, c *tiercel.Client, from, to string, o Relocat
 		if err == nil {
 			err = step(run, e.File.Path, target+"/"+rest, e.File.SizeBytes)
 		}
-		if err != nil {
-			t.fail(e.File.Path, err)
-			return
-		}
-		t.done(e.File.SizeBytes)
+		t.count(e.File.Path, e.File.SizeBytes, err)
 	})
 	if err == nil && !anything {
 		err = model.Errorf(model.CodeNotFound, "list "+prefix, "there is nothing below it")

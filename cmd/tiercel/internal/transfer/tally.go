@@ -85,6 +85,15 @@ func (t *tally) done(bytes int64) {
 	t.sum.Bytes += bytes
 }
 
+// count records a file as failed if err is not nil, and otherwise as done.
+func (t *tally) count(name string, bytes int64, err error) {
+	if err != nil {
+		t.fail(name, err)
+	} else {
+		t.done(bytes)
+	}
+}
+
 func (t *tally) unchanged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
