@@ -33,3 +33,13 @@ func TestAdmission_TheMemoryOfAFormMovesToItsTenant(t *testing.T) {
 	(*Call)(r).end()
 	assert.Equal(t, []int64{0, 0}, held())
 }
+
+func TestCall_ItsContextsEndWithIt(t *testing.T) {
+	s := NewEnv(t.Context(), backend.Config{}, nil)
+	c := s.begin(new(fasthttp.RequestCtx), &Route{Metrics: s.Meters.Route("test", "GET")})
+	usual, long := c.Context(), c.Within(time.Hour)
+	require.NoError(t, usual.Err())
+	c.end()
+	assert.Error(t, usual.Err(), "the context outlives its call")
+	assert.Error(t, long.Err(), "the context outlives its call")
+}

@@ -105,11 +105,7 @@ func loadLayers(flags *pflag.FlagSet, environ []string) ([]layer, Problems) {
 	envLayer, found := loadEnviron(environ)
 	problems = append(problems, found...)
 
-	path := envLayer.values.String(configFlag)
-	if given := flagLayer.values.String(configFlag); given != "" {
-		path = given
-	}
-	fileLayer, found := loadFile(path)
+	fileLayer, found := loadFile(cmp.Or(flagLayer.values.String(configFlag), envLayer.values.String(configFlag)))
 	return []layer{flagLayer, envLayer, fileLayer}, append(problems, found...)
 }
 

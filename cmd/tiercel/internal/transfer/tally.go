@@ -85,6 +85,15 @@ func (t *tally) done(bytes int64) {
 	t.sum.Bytes += bytes
 }
 
+// count records a file as failed if err is not nil, and otherwise as done.
+func (t *tally) count(name string, bytes int64, err error) {
+	if err != nil {
+		t.fail(name, err)
+	} else {
+		t.done(bytes)
+	}
+}
+
 func (t *tally) unchanged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,8 +151,8 @@ func (t *tally) summary(ctx context.Context) Summary {
 	}
 	switch {
 	case t.stopped != nil:
-		t.sum.Stopped = "the server cannot be reached; not everything was tried, and requests in progress may or may " +
-			"not have completed"
+		t.sum.Stopped = "the server cannot be reached or does not answer in time; not everything was tried, and " +
+			"requests in progress may have completed. 'tiercel status' shows whether writes are blocked"
 	case ctx.Err() != nil:
 		t.sum.Stopped = "interrupted; not everything was tried"
 	}
