@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -71,7 +72,7 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 func (g *Gateway) sendForward(ctx *runtime.Context, f *forward) {
 	if g.master.GetReady() && f.sent == nil {
 		f.sent = g.master
-		ctx.Request(g.onMasterNode(ctx, g.pathOf(f.kind.To)), f.msg)
+		ctx.Request(g.onMasterNode(ctx, cmp.Or(masterPaths[f.kind.To], messages.MembershipPath)), f.msg)
 	}
 }
 
@@ -142,19 +143,11 @@ func (g *Gateway) refuseForward(ctx *runtime.Context, f *forward, err error) {
 	ctx.Send(f.from, f.kind.Refusal(&messages.Header{Request: f.request}, messages.FromError(err)))
 }
 
-// pathOf returns the path of an actor of the master.
-func (g *Gateway) pathOf(to messages.MasterActor) string {
-	switch to {
-	case messages.MasterActor_TO_REPAIR:
-		return messages.RepairPath
-	case messages.MasterActor_TO_COORDINATOR:
-		return messages.CoordinatorPath
-	case messages.MasterActor_TO_QUOTAS:
-		return messages.QuotasPath
-	case messages.MasterActor_TO_ARCHIVE:
-		return messages.ArchivePath
-	case messages.MasterActor_TO_CATALOG:
-		return messages.CatalogPath
-	}
-	return messages.MembershipPath
+// masterPaths has the actors that take requests of operators. Membership takes all other requests.
+var masterPaths = map[messages.MasterActor]string{
+	messages.MasterActor_TO_REPAIR:      messages.RepairPath,
+	messages.MasterActor_TO_COORDINATOR: messages.CoordinatorPath,
+	messages.MasterActor_TO_QUOTAS:      messages.QuotasPath,
+	messages.MasterActor_TO_ARCHIVE:     messages.ArchivePath,
+	messages.MasterActor_TO_CATALOG:     messages.CatalogPath,
 }

@@ -60,6 +60,15 @@ func (d *DirFS) path(op, name string) (string, error) {
 	return filepath.Join(d.root, filepath.FromSlash(name)), nil
 }
 
+// at calls do with the real path of a name.
+func (d *DirFS) at(op, name string, do func(path string) error) error {
+	p, err := d.path(op, name)
+	if err != nil {
+		return err
+	}
+	return do(p)
+}
+
 func (d *DirFS) open(op, name string, flag int) (File, error) {
 	p, err := d.path(op, name)
 	if err != nil {
@@ -88,13 +97,7 @@ func (d *DirFS) Open(name string) (File, error) { return d.open("open", name, os
 func (d *DirFS) OpenReadOnly(name string) (File, error) { return d.open("open", name, os.O_RDONLY) }
 
 // Remove implements FS.
-func (d *DirFS) Remove(name string) error {
-	p, err := d.path("remove", name)
-	if err != nil {
-		return err
-	}
-	return os.Remove(p)
-}
+func (d *DirFS) Remove(name string) error { return d.at("remove", name, os.Remove) }
 
 // Rename implements FS.
 func (d *DirFS) Rename(oldname, newname string) error {
@@ -102,21 +105,11 @@ func (d *DirFS) Rename(oldname, newname string) error {
 	if err != nil {
 		return err
 	}
-	to, err := d.path("rename", newname)
-	if err != nil {
-		return err
-	}
-	return os.Rename(from, to)
+	return d.at("rename", newname, func(to string) error { return os.Rename(from, to) })
 }
 
 // MkdirAll implements FS.
-func (d *DirFS) MkdirAll(name string) error {
-	p, err := d.path("mkdir", name)
-	if err != nil {
-		return err
-	}
-	return mkdirAllSynced(p)
-}
+func (d *DirFS) MkdirAll(name string) error { return d.at("mkdir", name, mkdirAllSynced) }
 
 // mkdirAllSynced makes a directory with its parents and syncs each parent that
 // got a new entry, so that the path survives a power loss.
@@ -178,13 +171,7 @@ func (d *DirFS) Stat(name string) (FileInfo, error) {
 }
 
 // SyncDir implements FS.
-func (d *DirFS) SyncDir(dir string) error {
-	p, err := d.path("syncdir", dir)
-	if err != nil {
-		return err
-	}
-	return syncDirectory(p)
-}
+func (d *DirFS) SyncDir(dir string) error { return d.at("syncdir", dir, syncDirectory) }
 
 func syncDirectory(p string) error {
 	f, err := os.Open(p)

@@ -37,15 +37,9 @@ func newHandleCache(fsys vfs.FS, limit int) *handleCache {
 
 // take returns an open file of the volume, to be given back with release.
 func (c *handleCache) take(of *volume) (*handle, error) {
-	c.mu.Lock()
-	if h := c.byID[of.id]; h != nil && h.of == of {
-		h.users++
-		c.recent.MoveToFront(h.entry)
-		c.mu.Unlock()
+	if h := c.opened(of); h != nil {
 		return h, nil
 	}
-	c.mu.Unlock()
-
 	f, err := c.fs.OpenReadOnly(volName(of.tier, of.id))
 	if err != nil {
 		return nil, err
@@ -75,6 +69,7 @@ func (c *handleCache) opened(of *volume) *handle {
 		return nil
 	}
 	h.users++
+	c.recent.MoveToFront(h.entry)
 	return h
 }
 

@@ -256,17 +256,6 @@ func (w *Log) Term(index uint64) (uint64, error) {
 	return w.index.term(index)
 }
 
-// Bytes is the size of all segments.
-func (w *Log) Bytes() int64 {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	var sum int64
-	for _, s := range w.segments {
-		sum += s.size
-	}
-	return sum
-}
-
 // Close makes what was appended durable, unless the log is poisoned, and frees
 // the files.
 func (w *Log) Close() error {

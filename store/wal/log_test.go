@@ -250,3 +250,11 @@ func TestWAL_OneAppendIsOneWriteAndOneSync(t *testing.T) {
 	mustLog(t, w, &HardState{Term: 1}, nil)
 	assert.Equal(t, 0, fsys.Mutations()-before, "an unchanged state costs nothing")
 }
+
+// Bytes returns the size of all segments.
+func (w *Log) Bytes() (sum int64) {
+	for _, s := range w.segments {
+		sum += s.size
+	}
+	return sum
+}
