@@ -16,14 +16,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/tokens"
 )
 
 func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
 	o := c.run("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
-	require.Equal(t, exitDone, o.status, o.stderr)
+	require.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Regexp(t, `^tiercel_[A-Za-z0-9_-]{43}\n$`, o.stdout, "nothing but the token, so that a shell can take it")
 	assert.Contains(t, o.stderr, "it is not shown again")
 	ops := strings.TrimSpace(o.stdout)
@@ -45,7 +46,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	who, err := live.Identify(made.Token, time.Now())
 	require.NoError(t, err)
 	assert.Equal(t, model.Principal{Name: "ci", Role: model.RoleReadOnly, Tenant: "acme", Expires: who.Expires}, *who)
-	assert.WithinDuration(t, time.Now().Add(90*day), who.Expires, day)
+	assert.WithinDuration(t, time.Now().Add(90*24*time.Hour), who.Expires, 24*time.Hour)
 	_, err = live.Identify(made.Token, time.Now().AddDate(0, 0, 91))
 	assert.ErrorContains(t, err, "has expired")
 
@@ -56,7 +57,7 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 	assert.Contains(t, string(text), strings.TrimSpace(c.must("token", "hash")))
 
 	o = c.run("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr,
 		`has a token "ops" already; give the new one another name, or replace it: 'tiercel token revoke ops --file `+
 			file+"'")
@@ -70,29 +71,29 @@ func TestToken_IsShownOnceKeptAsAHashAndRevoked(t *testing.T) {
 		"a caller without a ": {"--name", "anybody", "--role", "admin", "--cluster"},
 	} {
 		o = c.run(append([]string{"token", "create", "--file", file}, args...)...)
-		assert.Equal(t, exitUsage, o.status, "%v", args)
+		assert.Equal(t, cli.ExitUsage, o.status, "%v", args)
 		assert.Contains(t, o.stderr, say)
 	}
 
 	o = c.run("token", "revoke", "ops", "--file", file)
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Equal(t, "revoked ops in "+file+"\n", o.stdout)
 	assert.Contains(t, o.stderr, "'tiercel token list --file "+file+"'")
 	_, err = live.Reload()
 	require.NoError(t, err)
 	_, err = live.Identify(ops, time.Now())
 	assert.Equal(t, model.CodeUnauthenticated, model.CodeOf(err))
-	assert.Equal(t, exitFailed, c.run("token", "revoke", "ops", "--file", file).status)
-	assert.Equal(t, exitFailed, c.run("token", "list", "--file", file+".gone").status)
+	assert.Equal(t, cli.ExitFailed, c.run("token", "revoke", "ops", "--file", file).status)
+	assert.Equal(t, cli.ExitFailed, c.run("token", "list", "--file", file+".gone").status)
 }
 
 // It is still accepted, and the commands that create or list it explain its rights.
 func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
 	const says = "tiercel: note: boss: an admin bound to a tenant has only read-write rights"
 	o := c.run("token", "create", "--file", file, "--name", "boss", "--role", "admin", "--tenant", "acme")
-	require.Equal(t, exitDone, o.status, o.stderr)
+	require.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Contains(t, o.stderr, says)
 	assert.Regexp(t, `^tiercel_[A-Za-z0-9_-]{43}\n$`, o.stdout, "nothing but the token")
 	live, err := tokens.Open(file)
@@ -116,10 +117,10 @@ func TestToken_AnAdminOfATenantIsToldToManageNothing(t *testing.T) {
 }
 
 func TestCerts_MakesAnAuthorityAndNodesAndOverwritesNothing(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	dir := filepath.Join(t.TempDir(), "certs")
 	o := c.run("certs", "node", "n-1", "--dir", dir)
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "certs init-ca")
 	assert.Equal(t, filepath.Join(dir, "ca.crt")+"\n"+filepath.Join(dir, "ca.key")+"\n",
 		c.must("certs", "init-ca", "--dir", dir))
@@ -137,7 +138,7 @@ func TestCerts_MakesAnAuthorityAndNodesAndOverwritesNothing(t *testing.T) {
 	}
 	for _, again := range [][]string{{"certs", "init-ca", "--dir", dir}, {"certs", "node", "n-1", "--dir", dir}} {
 		o := c.run(again...)
-		assert.Equal(t, exitFailed, o.status)
+		assert.Equal(t, cli.ExitFailed, o.status)
 		assert.Contains(t, o.stderr, "is there already and is not overwritten")
 	}
 	for name, text := range before {
@@ -158,29 +159,18 @@ func TestCommands_SendTheTokenAndTheFlagWinsOverTheEnvironment(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
 	defer server.Close()
-	c := &cli{t: t, environ: []string{"TIERCEL_SERVER=" + server.URL}}
-	assert.Equal(t, exitFailed, c.run("status").status)
+	c := &shell{t: t, environ: []string{"TIERCEL_SERVER=" + server.URL}}
+	assert.Equal(t, cli.ExitFailed, c.run("status").status)
 	c.environ = append(c.environ, "TIERCEL_TOKEN=from-environment\n")
 	c.run("status")
 	c.run("status", "--token", "from-flag")
 	for _, impossible := range []string{"ab\ncd", "a b", "a\x00b", "tiercel_ä"} {
 		o := c.run("status", "--token", impossible)
-		assert.Equal(t, exitUsage, o.status, "%q: %s", impossible, o.stderr)
+		assert.Equal(t, cli.ExitUsage, o.status, "%q: %s", impossible, o.stderr)
 		assert.Contains(t, o.stderr, "is not allowed in a token")
 	}
 	assert.Equal(t, []string{"", "Bearer from-environment", "Bearer from-flag"}, sent,
 		"once each: who is not let in does not ask again")
-}
-
-func TestToken_IsInClearOnlyWhereItLeavesTheMachineWithoutTLS(t *testing.T) {
-	for server, want := range map[string]bool{
-		"http://127.0.0.1:8880": false, "http://[::1]:8880": false, "http://localhost:8880": false,
-		"https://10.0.0.1:8880": false,
-		"http://10.0.0.1:8880":  true, "http://node-1.example:8880": true, "10.0.0.1:8880": true,
-		"127.0.0.1:8880": false,
-	} {
-		assert.Equal(t, want, inClear(server), server)
-	}
 }
 
 func TestToken_InTheClearToAnotherMachineIsWarnedOf(t *testing.T) {
@@ -202,7 +192,8 @@ func TestToken_InTheClearToAnotherMachineIsWarnedOf(t *testing.T) {
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 				var stdout, stderr bytes.Buffer
-				(&app{stdin: strings.NewReader(""), stdout: &stdout, stderr: &stderr, environ: environ}).run(ctx, args)
+				a := &cli.App{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr, Environ: environ}
+				a.Run(ctx, rootCommand(), args)
 				cancel()
 				assert.Equal(t, warned && !quiet,
 					strings.Contains(stderr.String(), "without TLS, and others on the way can read it"), "%s by %s: %s",

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors"
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/store/vfs"
 )
 
@@ -25,7 +26,7 @@ func stoppedNode(t *testing.T) (dir string) {
 }
 
 func TestActed_WhatIsDoneToADirectoryIsInItsAuditLogAndAPlanIsNot(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	dir := stoppedNode(t)
 	c.must("recover", "--worker", "--data-dir", dir)
 	assert.NoDirExists(t, filepath.Join(dir, "audit"), "a plan changes nothing")
@@ -36,6 +37,6 @@ func TestActed_WhatIsDoneToADirectoryIsInItsAuditLogAndAPlanIsNot(t *testing.T) 
 	unwritable := stoppedNode(t)
 	require.NoError(t, os.WriteFile(filepath.Join(unwritable, "audit"), nil, 0o600))
 	o := c.run("recover", "--worker", "--data-dir", unwritable, "--yes")
-	assert.Equal(t, exitDone, o.status, "it is done: %s", o.stderr)
+	assert.Equal(t, cli.ExitDone, o.status, "it is done: %s", o.stderr)
 	assert.Contains(t, o.stderr, "warning: what recover --worker did to "+unwritable+" is not in its audit log")
 }

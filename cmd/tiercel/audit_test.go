@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cmd/tiercel/internal/audit"
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
 )
 
@@ -45,7 +46,7 @@ func someLog(t *testing.T, node string) string {
 }
 
 func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	dir := someLog(t, "n-1")
 	lines := strings.Split(strings.TrimSpace(c.must("audit", "--data-dir", dir)), "\n")
 	require.Len(t, lines, 5)
@@ -71,7 +72,7 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 		"--output xml": "neither table nor json",
 	} {
 		o := c.run(append([]string{"audit", "--data-dir", dir}, strings.Fields(line)...)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want, line)
 	}
 
@@ -81,19 +82,19 @@ func TestAudit_ShowsTheNewestLinesLastAndWhatIsWrongWithTheLog(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 	o := c.run("audit", "--data-dir", dir, "-n", "1")
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Regexp(t, `(?m)^note: earlier lines that are not shown .*: 3$`, o.stderr)
 	assert.Regexp(t, `(?m)^note: lines that cannot be read .*: 1$`, o.stderr)
 	assert.Regexp(t, `(?m)^note: files that end in the middle of a line .*: 1$`, o.stderr)
 
 	o = c.run("audit", "--data-dir", t.TempDir())
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "not_found")
 	assert.Empty(t, c.server.Requests, "no server is asked")
 }
 
 func TestAudit_JSONIsOneObjectAndSeveralNodesAreTold(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	first, second := someLog(t, "n-1"), someLog(t, "n-2")
 	type answer struct {
 		Lines      []httpapi.Action `json:"lines"`
@@ -128,7 +129,7 @@ func TestAudit_JSONIsOneObjectAndSeveralNodesAreTold(t *testing.T) {
 
 // Operators know what --help says and what ls shows.
 func TestAudit_WhatItIsIsSaidWhereOperatorsLook(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	const mib = 1 << 20
 	for _, subcommand := range []string{"server", "token", "audit"} {
 		help := c.must(subcommand, "--help")
@@ -140,7 +141,7 @@ func TestAudit_WhatItIsIsSaidWhereOperatorsLook(t *testing.T) {
 		} {
 			assert.Contains(t, help, say, subcommand)
 		}
-		for _, line := range strings.Split(auditIs, "\n") {
+		for _, line := range strings.Split(audit.Help, "\n") {
 			assert.LessOrEqual(t, len(line), 100, line)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/load"
 )
 
@@ -35,10 +36,10 @@ func onPut(s *clienttest.Server, answer func(n int) clienttest.Fault) {
 }
 
 func TestBench_MeasuresEveryWorkloadAndLeavesNothing(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Store("/tmp/bench/mine", "x")
 	o := c.run("bench", "--requests", "30", "--size", "2KiB", "--connections", "3")
-	require.Equal(t, exitDone, o.status, o.stderr)
+	require.Equal(t, cli.ExitDone, o.status, o.stderr)
 	out := lines(o.stdout)
 	assert.Contains(t, out, c.server.URL+", 3 connections of 2.0 KiB each")
 	assert.Contains(t, out, "WORKLOAD SECONDS REQUESTS ERRORS RETRIED REQ/S MB/S P50 MS P90 MS P99 MS P99.9 MS MAX MS")
@@ -53,10 +54,10 @@ func TestBench_MeasuresEveryWorkloadAndLeavesNothing(t *testing.T) {
 }
 
 func TestBench_JSONHasTheSameFiguresAndKeepLeavesTheFiles(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	o := c.run("bench", "put", "--requests", "12", "--tier", "3", "--tenant", "acme", "--prefix", "/cache/load/",
 		"--keep", "--quiet", "-o", "json")
-	require.Equal(t, exitDone, o.status, o.stderr)
+	require.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Empty(t, o.stderr, "quiet means quiet")
 	var b benched
 	d := json.NewDecoder(strings.NewReader(o.stdout))
@@ -85,7 +86,7 @@ func TestBench_JSONHasTheSameFiguresAndKeepLeavesTheFiles(t *testing.T) {
 }
 
 func TestBench_FailuresAreSaidAndEndWithStatus1(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	onPut(c.server, func(n int) clienttest.Fault {
 		if n <= 5 {
 			return clienttest.Fault{Status: 507, Code: "quota_exceeded"}
@@ -93,7 +94,7 @@ func TestBench_FailuresAreSaidAndEndWithStatus1(t *testing.T) {
 		return clienttest.Fault{}
 	})
 	o := c.run("bench", "put", "--requests", "20")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Regexp(t,
 		`tiercel: put: quota_exceeded ×5, the first: put /tmp/bench/\S+: injected \(quota_exceeded, request r-1\)`,
 		o.stderr)
@@ -103,7 +104,7 @@ func TestBench_FailuresAreSaidAndEndWithStatus1(t *testing.T) {
 }
 
 func TestBench_RefusalsThatWereRepeatedAreShownAndAreNoFailure(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	onPut(c.server, func(n int) clienttest.Fault {
 		if n <= 2 {
 			return clienttest.Fault{Status: 429, Code: "overloaded"}
@@ -111,15 +112,15 @@ func TestBench_RefusalsThatWereRepeatedAreShownAndAreNoFailure(t *testing.T) {
 		return clienttest.Fault{}
 	})
 	o := c.run("bench", "put", "--requests", "20")
-	assert.Equal(t, exitDone, o.status, o.stderr)
+	assert.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Regexp(t, `(?m)^put [0-9.]+ 20 0 2 `, lines(o.stdout))
 	assert.Regexp(t, `put: tried again: overloaded ×2; [0-9.]+ s waited`, o.stdout)
 }
 
 func TestBench_WhereNobodyAnswersNothingIsMeasured(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	o := c.run("bench", "--server", "http://127.0.0.1:1")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1; is the server running, and is --server right?")
 	assert.Empty(t, o.stdout)
 
@@ -127,7 +128,7 @@ func TestBench_WhereNobodyAnswersNothingIsMeasured(t *testing.T) {
 		return clienttest.Fault{Status: 401, Code: "unauthenticated"}
 	}
 	o = c.run("bench")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "(unauthenticated)")
 	assert.Empty(t, o.stdout)
 	assert.Zero(t, c.server.Count("PUT "))
@@ -139,7 +140,7 @@ func TestBench_AfterCtrlCItReportsAndCleansUp(t *testing.T) {
 		"json": `{"error":{"code":"outcome_unknown","message":"interrupted; ` +
 			`the results so far are reported"}}` + "\n",
 	} {
-		c := newCLI(t)
+		c := newShell(t)
 		ctx, interrupt := context.WithCancel(t.Context())
 		onPut(c.server, func(n int) clienttest.Fault {
 			if n == 25 {
@@ -148,9 +149,9 @@ func TestBench_AfterCtrlCItReportsAndCleansUp(t *testing.T) {
 			return clienttest.Fault{}
 		})
 		var stdout, stderr bytes.Buffer
-		a := &app{stdout: &stdout, stderr: &stderr, environ: c.environ}
-		status := a.run(ctx, []string{"bench", "put", "get", "--duration", "1h", "--output", output})
-		assert.Equal(t, exitFailed, status, "not all of it was done")
+		a := &cli.App{Stdout: &stdout, Stderr: &stderr, Environ: c.environ}
+		status := a.Run(ctx, rootCommand(), []string{"bench", "put", "get", "--duration", "1h", "--output", output})
+		assert.Equal(t, cli.ExitFailed, status, "not all of it was done")
 		assert.Contains(t, stderr.String(), said)
 		if output == "json" {
 			var b benched
@@ -166,7 +167,7 @@ func TestBench_AfterCtrlCItReportsAndCleansUp(t *testing.T) {
 }
 
 func TestBench_WhatItCouldNotRemoveIsSaid(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Fault = func(r *http.Request) clienttest.Fault {
 		if r.Method == http.MethodDelete {
 			return clienttest.Fault{Status: 403, Code: "permission_denied"}
@@ -174,30 +175,8 @@ func TestBench_WhatItCouldNotRemoveIsSaid(t *testing.T) {
 		return clienttest.Fault{}
 	}
 	o := c.run("bench", "put", "--requests", "5")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Regexp(t, `/tmp/bench/\S+/ could not be removed: /tmp/bench/\S+: injected \(permission_denied.*; `+
 		`later, 'tiercel rm -r /tmp/bench/\S+/' does it`, o.stderr)
 	assert.Contains(t, o.stdout, "put: 5 writes", "the report is there all the same")
-}
-
-func TestDurabilityLine_SaysWhatAWriteWasWorth(t *testing.T) {
-	for want, d := range map[string]load.Durability{
-		"7 writes in tier 1: 3 of 3 copies durable when acknowledged": {
-			TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 3, Writes: 7,
-		},
-		"7 writes in tier 2: 1 of 2 copies durable when acknowledged; the others were not durable yet, " +
-			"or do not exist": {
-			TierAsked: 2, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 1, Writes: 7,
-		},
-		"7 writes in tier 1: 1 of 3 copies durable when acknowledged; more are not licensed": {
-			TierAsked: 1, TierAchieved: 1, CopiesWanted: 3, CopiesDurable: 1, LimitedBy: "license", Writes: 7,
-		},
-		"7 writes in tier 2: 2 of 2 copies durable when acknowledged (tier 1 was asked for)": {
-			TierAsked: 1, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 2, Writes: 7,
-		},
-		"7 writes in tier 3: 0 of 1 copies durable when acknowledged; synced after the answer, " +
-			"so a loss of power may take the last ones": {TierAsked: 3, TierAchieved: 3, CopiesWanted: 1, Writes: 7},
-	} {
-		assert.Equal(t, want, durabilityLine(d))
-	}
 }

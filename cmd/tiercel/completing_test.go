@@ -7,11 +7,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 // offered are the words that a shell is given for a line; the last word, which may be
 // empty, is being typed. The directive is cobra's: 4 no files, 2 no space.
-func (c *cli) offered(line string) (words, directive string) {
+func (c *shell) offered(line string) (words, directive string) {
 	c.t.Helper()
 	out := strings.Split(strings.TrimSuffix(c.must(append([]string{"__complete"}, strings.Split(line, " ")...)...),
 		"\n"), "\n")
@@ -22,7 +23,7 @@ func (c *cli) offered(line string) (words, directive string) {
 }
 
 func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for _, path := range []string{"/models/a", "/models/b/c", "/logs", "/only/here"} {
 		c.server.Store(path, "x")
 	}
@@ -69,7 +70,7 @@ func TestCompletion_OffersWhatTheServerKnows(t *testing.T) {
 }
 
 func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for line, want := range map[string]string{
 		"token create --role ":   "read-only read-write admin link",
 		"dev --license-level ":   "free standard professional enterprise",
@@ -84,17 +85,17 @@ func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
 }
 
 func TestHelpAndCompletion_OfWhatIsNotThereIsWrongUsage(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for line, want := range map[string]string{
 		"completion tcsh": `there is no completion for "tcsh"; there is one for bash, fish, powershell, zsh`,
 		"completion":      "a shell is missing",
-		"help nosuch":     "there is no subcommand \"nosuch\" of 'tiercel'; there are actors, audit, backup, ",
+		"help nosuch":     "unknown command \"nosuch\" for \"tiercel\"; choose from actors, audit, backup, ",
 		"help stauts":     "did you mean status?",
-		"help config ste": "there is no subcommand \"ste\" of 'tiercel config'; did you mean set?",
-		"help put a":      "'tiercel put' has none",
+		"help config ste": "unknown command \"ste\" for \"tiercel config\"; did you mean set?",
+		"help put a":      "it has no subcommands",
 	} {
 		o := c.run(strings.Fields(line)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want, line)
 		assert.Contains(t, o.stderr, "--help", line)
 		assert.Empty(t, o.stdout, line)

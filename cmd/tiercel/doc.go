@@ -3,8 +3,8 @@
 // statuses, and wires the rest together; it decides nothing about data.
 //
 // Exit status: 0 done, 1 failed, 2 wrong usage. Results go to standard output,
-// everything else to standard error, a failure in the form of --output (failure.go).
+// everything else to standard error, a failure a failure in the form of --output.
 //
-// Read first: main.go, root.go, then the file named after a command; server.go starts a node. The commands that start
-// a job (rebalance, drain, scrub) share rebalance_scrub_drain.go.
+// Read first: root.go, which lists the packages of internal/command, one for each group of --help. A command's file
+// is named after the command. internal/cli holds what the commands share.
 package main

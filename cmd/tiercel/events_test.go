@@ -14,7 +14,7 @@ import (
 )
 
 func TestEvents_FollowGoesOnThroughFailuresAndShowsEachEventOnce(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	page := func(id int) clienttest.Answer {
 		return said(fmt.Sprintf(`{"newest_id":%d,"events":[{"id":%[1]d,"at":"T","severity":"info","text":"x"}]}`, id))
 	}
@@ -28,7 +28,7 @@ func TestEvents_FollowGoesOnThroughFailuresAndShowsEachEventOnce(t *testing.T) {
 }
 
 func TestWhoami_ShowsTheToken(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /whoami", said(`{"authenticated":true,"name":"ci","role":"admin","tenant":"acme"}`))
 	assert.Equal(t, "name     ci\nrole     admin\ntenant   acme\nexpires  never\n", c.must("whoami"))
 }
@@ -38,7 +38,7 @@ func TestWarnings_AreListedInTheDocumentsAndTheirCommandsExist(t *testing.T) {
 	require.NoError(t, err)
 	table := strings.ReplaceAll(string(page), "`", "")
 	assert.Len(t, warning.Kinds(), strings.Count(string(page), "\n| `"))
-	c := newCLI(t)
+	c := newShell(t)
 	for _, k := range warning.Kinds() {
 		assert.Contains(t, table, fmt.Sprintf("| %s | %s | %s |", k.Code, k.Severity, k.Command))
 		if args, ours := strings.CutPrefix(k.Command, "tiercel "); ours {

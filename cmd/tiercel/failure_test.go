@@ -12,25 +12,26 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func TestGet_WhatIsNotThereIsNoWrongUsage(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Store("/dir/x", "1")
 	for _, missing := range []string{"/nope", "/nope/"} {
 		o := c.run("get", missing, "-")
-		assert.Equal(t, exitFailed, o.status)
+		assert.Equal(t, cli.ExitFailed, o.status)
 		assert.Equal(t, "tiercel: get "+missing+": there is no file of this name, and none below it (not_found)\n",
 			o.stderr)
 		assert.Empty(t, o.stdout)
 	}
 	o := c.run("get", "/dir", "-")
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Contains(t, o.stderr, "only a single file can go to standard output (-), and /dir is a directory")
 }
 
 func TestGet_OfWhoIsNotLetInSaysWhatToGive(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		return clienttest.Fault{Status: 401, Code: "unauthenticated"}
 	}
@@ -42,7 +43,7 @@ func TestGet_OfWhoIsNotLetInSaysWhatToGive(t *testing.T) {
 	} {
 		for _, args := range commands {
 			o := c.run(args...)
-			assert.Equal(t, exitFailed, o.status)
+			assert.Equal(t, cli.ExitFailed, o.status)
 			assert.True(t, strings.HasSuffix(o.stderr, want), o.stderr)
 		}
 	}
@@ -58,7 +59,7 @@ type failure struct {
 }
 
 func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Store("/there", "x")
 	missing := filepath.Join(t.TempDir(), "missing")
 	var refused clienttest.Fault
@@ -70,19 +71,19 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 		status int
 		want   failure
 	}{
-		{"get /nothing . -o json", clienttest.Fault{}, exitFailed,
+		{"get /nothing . -o json", clienttest.Fault{}, cli.ExitFailed,
 			failureOf("not_found", "get /nothing: there is no file of this name, and none below it")},
-		{"status --output=json", full, exitFailed, failureOf("quota_exceeded", "status: injected")},
-		{"rm /there /nothing -ojson", clienttest.Fault{}, exitFailed,
+		{"status --output=json", full, cli.ExitFailed, failureOf("quota_exceeded", "status: injected")},
+		{"rm /there /nothing -ojson", clienttest.Fault{}, cli.ExitFailed,
 			failureOf("not_found", "/nothing: there is no such file (not_found)")},
-		{"put " + missing + " " + missing + "2 /d/ -o json", clienttest.Fault{}, exitFailed,
+		{"put " + missing + " " + missing + "2 /d/ -o json", clienttest.Fault{}, cli.ExitFailed,
 			failureOf("internal", "2 files failed; the first: ")},
-		{"tier set 9 -o json", clienttest.Fault{}, exitUsage, failureOf("invalid_argument", `TIER "9" is not 1`)},
-		{"put --teir 1 a /b -o json", clienttest.Fault{}, exitUsage,
+		{"tier set 9 -o json", clienttest.Fault{}, cli.ExitUsage, failureOf("invalid_argument", `TIER "9" is not 1`)},
+		{"put --teir 1 a /b -o json", clienttest.Fault{}, cli.ExitUsage,
 			failureOf("invalid_argument", "unknown flag: --teir; did you mean --tier?")},
-		{"frobnicate --output json", clienttest.Fault{}, exitUsage,
+		{"frobnicate --output json", clienttest.Fault{}, cli.ExitUsage,
 			failureOf("invalid_argument", `unknown command "frobnicate"`)},
-		{"fsck -o json --data-dir " + t.TempDir(), clienttest.Fault{}, exitFailed,
+		{"fsck -o json --data-dir " + t.TempDir(), clienttest.Fault{}, cli.ExitFailed,
 			failureOf("", "this is not the data directory")},
 	} {
 		refused = k.fault
@@ -96,7 +97,7 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 		if k.want.Error.Code != "" {
 			assert.Equal(t, k.want.Error.Code, got.Error.Code, k.line)
 		}
-		assert.Equal(t, k.status == exitUsage, strings.HasSuffix(got.Error.Details["hint"], "--help'."), k.line)
+		assert.Equal(t, k.status == cli.ExitUsage, strings.HasSuffix(got.Error.Details["hint"], "--help'."), k.line)
 	}
 	refused = full
 	c.environ = append(c.environ, "TIERCEL_OUTPUT=json")

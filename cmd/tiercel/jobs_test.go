@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
 )
 
 func said(body string) clienttest.Answer { return clienttest.Answer{Body: body} }
@@ -38,7 +40,7 @@ func lines(text string) string {
 }
 
 func TestRebalance_StartsOrSaysWhatItWouldDo(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /cluster/rebalance", said(aPlan), clienttest.Answer{Status: 202, Body: aJob("running", "1024")})
 	assert.Equal(t, `VOLUME FROM TO SIZE WHY
 3 n-1 n-2 2.0 KiB n-1 is fuller
@@ -54,12 +56,12 @@ in the way: n-3 is away
 		clienttest.Answer{Status: 409, Body: "conflict"})
 	assert.Equal(t, "nothing would move\nwarning: two stay\n", c.must("rebalance"))
 	o := c.run("rebalance")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "tiercel: rebalance: refused by the test (conflict)\n", o.stderr)
 }
 
 func TestWatch_FollowsAJobToItsEndWithALineForEachChange(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /cluster/workers/n-1/drain", clienttest.Answer{Status: 202, Body: aJob("running", "0")})
 	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")), said(aJob("running", "0")),
 		said(aJob("paused", "1024")), said(aJob("done", "4096")))
@@ -70,11 +72,11 @@ n-1 holds nothing any more: 'tiercel workers remove n-1' takes it out of the clu
 
 	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")), said(aJob("cancelled", "1024")))
 	o := c.run("jobs", "9", "--watch", "--every", "10ms", "--output", "json")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "drain 9 of n-1: it was cancelled")
 	var states []string
 	for dec := json.NewDecoder(strings.NewReader(o.stdout)); dec.More(); {
-		var j job
+		var j api.Job
 		require.NoError(t, dec.Decode(&j))
 		states = append(states, j.State)
 	}
@@ -82,11 +84,11 @@ n-1 holds nothing any more: 'tiercel workers remove n-1' takes it out of the clu
 }
 
 func TestWatch_AJobThatLeavesSomethingIsNoSuccess(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/jobs/9",
 		said(`{"job_id":"9","kind":"scrub","state":"done","blockers":["1 damaged copies were found on n-1"]}`))
 	o := c.run("jobs", "9", "--watch")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "scrub 9: it has ended, and leaves: 1 damaged copies were found on n-1")
 }
 
@@ -99,55 +101,38 @@ func (stop stopper) Write(p []byte) (int, error) {
 }
 
 func TestWatch_StoppedSaysThatTheJobGoesOn(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")))
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var stderr bytes.Buffer
-	a := &app{stdout: stopper(stop), stderr: &stderr, environ: c.environ}
-	assert.Equal(t, exitFailed, a.run(ctx, []string{"jobs", "9", "--watch", "--every", "1h"}))
+	a := &cli.App{Stdout: stopper(stop), Stderr: &stderr, Environ: c.environ}
+	assert.Equal(t, cli.ExitFailed, a.Run(ctx, rootCommand(), []string{"jobs", "9", "--watch", "--every", "1h"}))
 	assert.Equal(t, "tiercel: watch: interrupted; the server continues the operation\n", stderr.String())
 }
 
 func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	list := func(jobs ...string) clienttest.Answer { return said(`{"jobs":[` + strings.Join(jobs, ",") + `]}`) }
 	old := `{"job_id":"1","kind":"repair","state":"cancelled"}`
 	c.server.Say("GET /cluster/jobs", list(aJob("running", "1"), old),
 		list(strings.Replace(aJob("done", "4096"), `"quarantined":[]`,
 			`"quarantined":[{"volume_id":5,"reason":"damaged"}]`, 1), old))
 	o := c.run("jobs", "--watch", "--every", "10ms")
-	assert.Equal(t, exitFailed, o.status, "something was set aside")
+	assert.Equal(t, cli.ExitFailed, o.status, "something was set aside")
 	assert.Contains(t, o.stderr, "1 item could not be done")
 	assert.NotContains(t, o.stdout, "repair", "it had ended before")
 	assert.Contains(t, o.stdout, "drain 9 of n-1: done")
 
 	c.server.Say("GET /cluster/jobs", list(old), list(old), list(aJob("done", "4096"), old))
 	o = c.run("jobs", "--watch", "--every", "10ms")
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Contains(t, o.stderr, "no job is running; waiting for the next one")
 	assert.Contains(t, o.stdout, "drain 9 of n-1: done", "it started and finished between two polls")
 }
 
-func TestJobBar_ShowsTheSumOfTheJobs(t *testing.T) {
-	var out lockedBuffer
-	v := &watchView{a: &app{stdout: &out}, bar: newJobBar(&out), lastPrinted: map[string]string{}}
-	var j job
-	require.NoError(t, json.Unmarshal([]byte(aJob("running", "1024")), &j))
-	require.NoError(t, v.job(&j))
-	v.draw([]job{j})
-	assert.Contains(t, out.String(), "drain 9 of n-1 running")
-	assert.Contains(t, out.String(), "1.0/4.0 KiB")
-	v.draw([]job{j, j})
-	assert.Contains(t, out.String(), "2 jobs")
-	j.State = "done"
-	require.NoError(t, v.job(&j))
-	v.finish()
-	assert.Contains(t, out.String(), "drain 9 of n-1: done")
-}
-
 func TestJobs_AreListedShownAndSteered(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/jobs",
 		said(`{"jobs":[`+aJob("running", "1024")+
 			`,{"job_id":"7","kind":"adapt","state":"done","tier":2,"cause":"copies changed"}]}`))
@@ -163,11 +148,11 @@ func TestJobs_AreListedShownAndSteered(t *testing.T) {
 	assert.Contains(t, shown, "3 n-1 n-2 200 B n-1 drains")
 	assert.Contains(t, c.must("jobs", "pause", "9"), "paused")
 	assert.JSONEq(t, aJob("running", "1024"), c.must("jobs", "9", "-o", "json"))
-	assert.Equal(t, exitFailed, c.run("jobs", "8").status)
+	assert.Equal(t, cli.ExitFailed, c.run("jobs", "8").status)
 }
 
 func TestDrain_IsCancelledWithOrWithoutAJob(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("DELETE /cluster/workers/n-1/drain", clienttest.Answer{Status: 204})
 	assert.Equal(t, "n-1 takes new content again\n", c.must("drain", "n-1", "--cancel"))
 	assert.JSONEq(t, `{"worker_id":"n-1","draining":false}`, c.must("drain", "n-1", "--cancel", "-o", "json"))

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/tokens"
 )
 
 func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	file := filepath.Join(t.TempDir(), "tokens.yaml")
 	c.must("token", "create", "--file", file, "--name", "ops", "--role", "admin", "--cluster")
 	var made struct {
@@ -38,10 +39,11 @@ func TestKey_IsMadeListedAndRevokedBesideTokens(t *testing.T) {
 	list := c.must("key", "list", "--file", file)
 	assert.Contains(t, list, made.AccessKey)
 	assert.NotContains(t, list, made.SecretKey)
-	assert.Equal(t, exitFailed,
+	assert.Equal(t, cli.ExitFailed,
 		c.run("key", "create", "--file", file, "--name", "backup", "--role", "read-only", "--cluster").status,
 		"the name is taken")
-	assert.Equal(t, exitUsage, c.run("key", "create", "--file", file, "--name", "other", "--role", "read-only").status)
+	assert.Equal(t, cli.ExitUsage,
+		c.run("key", "create", "--file", file, "--name", "other", "--role", "read-only").status)
 
 	require.NoError(t, os.Chmod(file, 0o644))
 	_, err = tokens.Read(file)

@@ -10,18 +10,19 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/internal/version"
 )
 
 // file writes a text to a new file.
-func (c *cli) file(name, text string) string {
+func (c *shell) file(name, text string) string {
 	path := filepath.Join(c.t.TempDir(), name)
 	require.NoError(c.t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
 
 func TestLicense_EveryLevelCanBeIssuedAndVerifiedWithoutAServer(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for level, workers := range map[string]string{
 		"free": "1", "standard": "2", "professional": "5", "enterprise": "unlimited",
 	} {
@@ -41,7 +42,7 @@ func TestLicense_EveryLevelCanBeIssuedAndVerifiedWithoutAServer(t *testing.T) {
 }
 
 func TestLicense_ADateIsTheLastDayOfALicenceAndTheFirstOne(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for expires, k := range map[string]struct{ text, through string }{
 		"2099-01-31":                {"2099-02-01T00:00:00Z", "2099-01-31T23:59:59Z"},
 		"2096-02-29":                {"2096-03-01T00:00:00Z", "2096-02-29T23:59:59Z"},
@@ -51,7 +52,7 @@ func TestLicense_ADateIsTheLastDayOfALicenceAndTheFirstOne(t *testing.T) {
 	} {
 		o := c.run("license", "issue", "--level", "standard", "--id", "l-1", "--valid-from", "2026-01-02",
 			"--expires", expires)
-		require.Equal(t, exitDone, o.status, o.stderr)
+		require.Equal(t, cli.ExitDone, o.status, o.stderr)
 		assert.Contains(t, o.stdout, "\nissued: 2026-01-02T00:00:00Z\nexpires: "+k.text+"\n", expires)
 		assert.Equal(t, "the licence l-1 (standard) is valid from 2026-01-02T00:00:00Z through "+k.through+"\n",
 			o.stderr, expires)
@@ -62,12 +63,12 @@ func TestLicense_ADateIsTheLastDayOfALicenceAndTheFirstOne(t *testing.T) {
 		"--valid-for", "2h")
 	assert.Contains(t, text, "\nexpires: 2099-01-01T02:00:00Z\n", "from then on")
 	o := c.run("license", "verify", c.file("license.txt", text))
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "is valid from 2099-01-01T00:00:00Z on")
 }
 
 func TestLicense_VerifyEndsWithStatus1AndSaysWhatIsWrong(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	text := c.must("license", "issue", "--level", "standard")
 	ended := c.must("license", "issue", "--level", "standard", "--valid-for", "1s")
 	for name, k := range map[string]struct{ text, says string }{
@@ -78,37 +79,37 @@ func TestLicense_VerifyEndsWithStatus1AndSaysWhatIsWrong(t *testing.T) {
 		"too long":  {text + strings.Repeat("\n", 5000), "at most 4096"},
 	} {
 		o := c.run("license", "verify", c.file("license.txt", k.text))
-		assert.Equal(t, exitFailed, o.status, name)
+		assert.Equal(t, cli.ExitFailed, o.status, name)
 		assert.Contains(t, o.stderr, k.says, name)
 	}
 	require.Eventually(t, func() bool {
 		o := c.run("license", "verify", c.file("license.txt", ended))
-		return o.status == exitFailed && strings.Contains(o.stderr, "expired at")
+		return o.status == cli.ExitFailed && strings.Contains(o.stderr, "expired at")
 	}, time.Minute, 100*time.Millisecond)
-	assert.Equal(t, exitFailed, c.run("license", "verify", filepath.Join(t.TempDir(), "none")).status)
+	assert.Equal(t, cli.ExitFailed, c.run("license", "verify", filepath.Join(t.TempDir(), "none")).status)
 }
 
 func TestLicense_AKeyPairOfOnesOwnIsForeignToADevelopmentProgram(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	key := filepath.Join(t.TempDir(), "release.key")
 	public := strings.TrimSpace(c.must("license", "keygen", "--out", key))
 	assert.Len(t, public, 44, "32 bytes in base64")
 	info, err := os.Stat(key)
 	require.NoError(t, err)
 	assert.EqualValues(t, 0o600, info.Mode().Perm())
-	assert.Equal(t, exitFailed, c.run("license", "keygen", "--out", key).status, "a key is never overwritten")
+	assert.Equal(t, cli.ExitFailed, c.run("license", "keygen", "--out", key).status, "a key is never overwritten")
 	text := c.must("license", "issue", "--level", "enterprise", "--customer", "Example GmbH", "--key", key)
 	assert.Contains(t, text, "\nuse: production\n")
 	o := c.run("license", "verify", c.file("license.txt", text))
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "for another product or build")
 	o = c.run("license", "issue", "--level", "standard", "--key", c.file("bad.key", "no key"))
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "holds no Ed25519 private key")
 }
 
 func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for line, says := range map[string]string{
 		"license":       "a subcommand is missing",
 		"license issue": "--level LEVEL is missing: free, standard, professional or enterprise",
@@ -125,19 +126,19 @@ func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
 		"license issue --level standard --max-workers 9": "is not below what the level " +
 			"standard has",
 		"license issue --level standard --valid-for -1h": "not after it was issued",
-		"license verify":           "one FILE wanted",
-		"license install":          "one FILE wanted",
+		"license verify":           "missing argument FILE",
+		"license install":          "missing argument FILE",
 		"license keygen":           "--out FILE is missing",
 		"dev --license-level gold": "none of free, standard, professional and enterprise",
 	} {
 		o := c.run(strings.Fields(line)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, says, line)
 	}
 }
 
 func TestLicense_IsShownAndInstalledInACluster(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	const doc = `{"level":"standard","state":"active","id":"l-1","customer":"Example","issued_at":"a","expires_at":"b","development":false,"key":"0011","cluster":"c-1","max_workers":2,"workers":1,
 	 "features":{"data_workers":2,"storage_clustering":true,"tiered_replication":[2,3],"synchronous_replication":false,"tenant_quotas":true},"warnings":["it ends soon"]}`
 	c.server.Say("GET /license", said(doc))
@@ -164,7 +165,7 @@ warning it ends soon`
 }
 
 func TestLicense_AProgramBuiltWithAReleaseKeyTakesItsOwnAndNoDevelopmentLicences(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	key := filepath.Join(t.TempDir(), "release.key")
 	built := version.LicenseKey
 	t.Cleanup(func() { version.LicenseKey = built })
@@ -175,14 +176,14 @@ func TestLicense_AProgramBuiltWithAReleaseKeyTakesItsOwnAndNoDevelopmentLicences
 	version.LicenseKey = public
 	assert.Contains(t, c.must("license", "verify", c.file("license.txt", own)), "use          production")
 	o := c.run("license", "verify", c.file("license.txt", development))
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "this is a development licence")
 	o = c.run("dev", "--nodes", "2", "--data-dir", t.TempDir())
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Contains(t, o.stderr, "name a licence with --license FILE")
 
 	version.LicenseKey = "not a key"
 	o = c.run("license", "verify", c.file("license.txt", development))
-	assert.Equal(t, exitFailed, o.status, "it believes nobody")
+	assert.Equal(t, cli.ExitFailed, o.status, "it believes nobody")
 	assert.Contains(t, o.stderr, "build it again with the right one")
 }

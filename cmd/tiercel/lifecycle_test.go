@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 const lifecycleRules = `{"tenant":"default","rules":[{"prefix":"/a/","evict":true,"keep_versions_seconds":7200},` +
 	`{"prefix":"/a/log","move_to_tier":3}]}`
 
 func TestLifecycleSet_KeepsTheTimeForOldVersionsUnlessItIsGiven(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /lifecycle", said(lifecycleRules))
 	c.server.Say("PUT /lifecycle", said(lifecycleRules))
 	for line, want := range map[string]string{
@@ -28,13 +30,13 @@ func TestLifecycleSet_KeepsTheTimeForOldVersionsUnlessItIsGiven(t *testing.T) {
 		"/a --to-tier 0": "is not 1, 2 or 3", "/a --evict --expire-after=": "not a duration",
 	} {
 		o := c.run(strings.Fields("lifecycle set " + line)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want, line)
 	}
 }
 
 func TestLifecycle_ShowsPrefixesAsRmTakesThem(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /lifecycle", said(lifecycleRules))
 	assert.Equal(t,
 		"TENANT PREFIX ACTIONS\ndefault /a/ evict, keep versions 2h\ndefault /a/log* move to tier 3 immediately",

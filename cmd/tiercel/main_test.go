@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
-	"tiercel/httpapi/api"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 // outcome is what one command line came to.
@@ -26,43 +26,43 @@ type outcome struct {
 	stdout, stderr string
 }
 
-// cli runs command lines against a server, as a user's shell does.
-type cli struct {
+// shell runs command lines against a server, as a user's shell does.
+type shell struct {
 	t       *testing.T
 	server  *clienttest.Server
 	environ []string
 	stdin   string
 }
 
-func newCLI(t *testing.T) *cli {
+func newShell(t *testing.T) *shell {
 	s := clienttest.New(t)
-	return &cli{t: t, server: s, environ: []string{"TIERCEL_SERVER=" + s.URL}}
+	return &shell{t: t, server: s, environ: []string{"TIERCEL_SERVER=" + s.URL}}
 }
 
-func (c *cli) run(args ...string) outcome {
+func (c *shell) run(args ...string) outcome {
 	c.t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &app{stdin: strings.NewReader(c.stdin), stdout: &stdout, stderr: &stderr, environ: c.environ}
-	status := a.run(c.t.Context(), args)
+	a := &cli.App{Stdin: strings.NewReader(c.stdin), Stdout: &stdout, Stderr: &stderr, Environ: c.environ}
+	status := a.Run(c.t.Context(), rootCommand(), args)
 	return outcome{status, stdout.String(), stderr.String()}
 }
 
 // must runs a command line that has to succeed, and returns its output.
-func (c *cli) must(args ...string) string {
+func (c *shell) must(args ...string) string {
 	c.t.Helper()
 	o := c.run(args...)
-	require.Equal(c.t, exitDone, o.status, "%v: %s%s", args, o.stdout, o.stderr)
+	require.Equal(c.t, cli.ExitDone, o.status, "%v: %s%s", args, o.stdout, o.stderr)
 	return o.stdout
 }
 
 func TestPutAndGet_SayWhatTheyDid(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "f"), []byte("hello"), 0o600))
 	require.NoError(t, os.Symlink("f", filepath.Join(dir, "link")))
 
 	o := c.run("put", dir+"/", "/d", "--tier", "2", "--meta", "Owner=me")
-	assert.Equal(t, exitDone, o.status, o.stderr)
+	assert.Equal(t, cli.ExitDone, o.status, o.stderr)
 	assert.Regexp(t, `^stored 1 file, 5 B in \S+ \([0-9.]+ MB/s\)\n$`, o.stdout)
 	assert.Equal(t, "tiercel: skipped 1 symlink; --follow stores what they point to\n", o.stderr)
 	f := c.server.Tenants["default"]["/d/f"]
@@ -95,28 +95,28 @@ func TestPutAndGet_SayWhatTheyDid(t *testing.T) {
 }
 
 func TestFailures_EndWithStatus1AndNameTheFile(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Store("/there", "x")
 	dir := t.TempDir()
 	o := c.run("put", filepath.Join(dir, "missing"), "/d/")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "tiercel: "+filepath.Join(dir, "missing")+": there is no such file or directory\n", o.stderr)
 	assert.Contains(t, o.stdout, "stored no file, 0 B")
 	assert.Contains(t, o.stdout, "1 failed")
 
 	o = c.run("rm", "/there", "/nothing")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "tiercel: /nothing: there is no such file (not_found)\n", o.stderr)
 	assert.Empty(t, c.server.Files(), "the other one is deleted all the same")
 
 	o = c.run("get", "/nothing", dir)
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "tiercel: get /nothing: there is no file of this name, and none below it (not_found)\n", o.stderr)
 
 	c.server.Store("/a", "1")
 	c.server.Store("/b", "2")
 	o = c.run("mv", "/a", "/b")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "--overwrite replaces what is at TO")
 	c.must("mv", "/a", "/b", "--overwrite")
 	assert.Equal(t, map[string]string{"/b": "1"}, c.server.Files())
@@ -125,22 +125,22 @@ func TestFailures_EndWithStatus1AndNameTheFile(t *testing.T) {
 		return clienttest.Fault{Status: 507, Code: "quota_exceeded"}
 	}
 	o = c.run("status")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "tiercel: status: injected (quota_exceeded, request r-1)\n", o.stderr)
 }
 
 func TestServer_FromTheFlagBeatsTheEnvironment(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.environ = []string{"TIERCEL_SERVER=http://127.0.0.1:1", "TIERCEL_TENANT=acme"}
 	c.must("put", "main.go", "/x", "--server", strings.TrimPrefix(c.server.URL, "http://"))
 	assert.Contains(t, c.server.Tenants["acme"], "/x")
 	o := c.run("status")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1; is the server running, and is --server right?")
 }
 
 func TestRetries_AreSaidOnStandardErrorUnlessQuiet(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for _, quiet := range []bool{false, true} {
 		failed := false
 		c.server.Fault = func(*http.Request) clienttest.Fault {
@@ -155,14 +155,14 @@ func TestRetries_AreSaidOnStandardErrorUnlessQuiet(t *testing.T) {
 			args = append(args, "--quiet")
 		}
 		o := c.run(args...)
-		assert.Equal(t, exitDone, o.status)
+		assert.Equal(t, cli.ExitDone, o.status)
 		assert.Equal(t, !quiet, strings.Contains(o.stderr,
 			"tiercel: status: injected (no_master, request r-1); trying again in "), o.stderr)
 	}
 }
 
 func TestWorkersAndMaster_ThatThereIsNoMasterIsAnAnswer(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	asked := 0
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		asked++
@@ -170,40 +170,24 @@ func TestWorkersAndMaster_ThatThereIsNoMasterIsAnAnswer(t *testing.T) {
 	}
 	for i, subcommand := range []string{"workers", "master"} {
 		o := c.run(subcommand)
-		assert.Equal(t, exitFailed, o.status)
+		assert.Equal(t, cli.ExitFailed, o.status)
 		assert.Equal(t, "tiercel: "+subcommand+": injected (no_master, request r-1)\n", o.stderr)
 		assert.Equal(t, i+1, asked, "asked once")
 	}
 }
 
 func TestStatus_WhenTheTimeRunsOutTheLastRefusalIsTheReason(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		return clienttest.Fault{Status: 503, Code: "no_master"}
 	}
 	o := c.run("status", "--timeout", "5s", "--quiet")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "the last: injected (no_master, request r-1)")
 }
 
-func TestPrintWorkers_SaysHowFarTheirCopiesAreBehind(t *testing.T) {
-	var out strings.Builder
-	behind, equal := int64(3<<19), int64(0)
-	require.NoError(t, printWorkers(&out, workersOf([]api.Worker{
-		{WorkerID: "n-1", State: "healthy", LagBytes: &behind, LagMs: new(int64(1250)),
-			WorkerReport: api.WorkerReport{TotalBytes: &behind}},
-		{WorkerID: "n-2", State: "degraded", MissedHeartbeats: 3, LagBytes: &equal}, {WorkerID: "n-3"},
-		{WorkerID: "n-4", State: "healthy", LagBytes: &equal},
-	})))
-	assert.Regexp(t, `n-1 +healthy .* 1\.5 MiB, 1\.2 s `, out.String())
-	assert.Regexp(t, `n-2 +degraded \(3 missed\) .* none `, out.String())
-	assert.Regexp(t, `n-3 .* unknown `, out.String())
-	assert.Regexp(t, `n-4 +healthy, has not reported yet .* none `, out.String(),
-		"its row says so, and nothing has come from it")
-}
-
 func TestLs_ListsWhatIsMeant(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.PageLimit = 2
 	for _, p := range []string{"/a", "/a/1", "/a/b/2", "/ab", "/c d/ü"} {
 		c.server.Store(p, p)
@@ -225,7 +209,7 @@ func TestLs_ListsWhatIsMeant(t *testing.T) {
 		assert.Equal(t, l.want, got, l.args)
 	}
 	o := c.run("ls", "/nothing")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "not_found")
 
 	assert.Regexp(t, `^TIER +BYTES  MODIFIED \(UTC\) +VERSION  PATH\n1 +2  2023-11-14 22:13:20 +1  /a\n`,
@@ -237,7 +221,7 @@ func TestLs_ListsWhatIsMeant(t *testing.T) {
 }
 
 func TestStatus_ShowsWhatIsKnown(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	table := c.must("status")
 	for _, want := range []string{
 		"state      healthy", "master     n-1 at 127.0.0.1:8892, epoch 1.2", "workers    1: 1 healthy",
@@ -250,14 +234,10 @@ func TestStatus_ShowsWhatIsKnown(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(c.must("status", "--output", "json")), &answer))
 	assert.Equal(t, map[string]any{"field": true}, answer["future"], "JSON is passed on whole")
 
-	unknown := clusterStatus{}.table()
-	assert.Contains(t, unknown, "state      unknown")
-	assert.Contains(t, unknown, "capacity   unknown")
-	assert.Contains(t, unknown, "master     none")
 }
 
 func TestVersion_PrintsBothForms(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	assert.True(t, strings.HasPrefix(c.must("version"), "tiercel "))
 	var info map[string]any
 	require.NoError(t, json.Unmarshal([]byte(c.must("version", "-o", "json")), &info))
@@ -265,9 +245,9 @@ func TestVersion_PrintsBothForms(t *testing.T) {
 }
 
 func TestFsck_RefusesWhatIsNoDataDirectory(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	o := c.run("fsck", "--data-dir", t.TempDir())
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stderr, "this is not the data directory")
 }
 
@@ -285,7 +265,7 @@ func TestSignals_TheFirstStopsAndALaterOneForces(t *testing.T) {
 		case signals <- syscall.SIGTERM: // as timeout(1) does it: twice within a moment
 			<-time.After(10 * time.Millisecond)
 		case status := <-exited:
-			assert.Equal(t, exitFailed, status)
+			assert.Equal(t, cli.ExitFailed, status)
 			forced = true
 		}
 	}
@@ -293,7 +273,7 @@ func TestSignals_TheFirstStopsAndALaterOneForces(t *testing.T) {
 	assert.Contains(t, stderr.String(), "second signal")
 }
 
-// lockedBuffer is a buffer that a bar may write to while a test reads.
+// lockedBuffer is a buffer that a server may write to while a test reads.
 type lockedBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -311,29 +291,14 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func TestBar_ShowsHowFarATransferIs(t *testing.T) {
-	var out lockedBuffer
-	b := newBar(&out, "storing")
-	b.Found(2, 4<<20)
-	b.Moved(1 << 20)
-	b.Done()
-	require.Eventually(t, func() bool {
-		return strings.Contains(out.String(), "storing 1/2 files")
-	}, time.Minute, time.Millisecond)
-	b.Moved(-1 << 20) // an attempt that failed
-	b.finish()
-	assert.Contains(t, out.String(), "1.0/4.0 MiB")
-}
-
 func TestServe_EndsCleanlyWhenItIsTold(t *testing.T) {
 	var stdout, stderr lockedBuffer
-	a := &app{stdout: &stdout, stderr: &stderr}
+	a := &cli.App{Stdout: &stdout, Stderr: &stderr}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan int)
 	go func() {
-		ended <- a.run(ctx, []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"), "--http",
-			"127.0.0.1:0",
-			"--rpc", "127.0.0.1:0", "--pprof", "127.0.0.1:0", "--log-format", "json"})
+		ended <- a.Run(ctx, rootCommand(), []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"),
+			"--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0", "--pprof", "127.0.0.1:0", "--log-format", "json"})
 	}()
 	require.Eventually(t, func() bool {
 		return strings.HasPrefix(stdout.String(), "ready http=127.0.0.1:")
@@ -346,5 +311,5 @@ func TestServe_EndsCleanlyWhenItIsTold(t *testing.T) {
 	require.NoError(t, resp.Body.Close())
 	assert.Equal(t, http.StatusOK, resp.StatusCode)
 	cancel()
-	assert.Equal(t, exitDone, <-ended, stderr.String())
+	assert.Equal(t, cli.ExitDone, <-ended, stderr.String())
 }

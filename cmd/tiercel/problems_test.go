@@ -5,12 +5,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/clients/go/clienttest"
-	"tiercel/httpapi/api"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func firstLines(text string, n int) string {
@@ -34,7 +33,7 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
 			"critical: all is full\n  to do: delete files\n  helps: df"},
 	} {
-		cl := newCLI(t)
+		cl := newShell(t)
 		cl.server.Say("GET /cluster/status", said(c.status))
 		assert.Equal(t, c.want, firstLines(cl.run("status").stdout, strings.Count(c.want, "\n")+1))
 	}
@@ -42,10 +41,10 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 
 func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
 	for state, want := range map[string]int{
-		"healthy": exitDone, "degraded": exitDone, "read_only": exitDone, "no_master": exitFailed,
+		"healthy": cli.ExitDone, "degraded": cli.ExitDone, "read_only": cli.ExitDone, "no_master": cli.ExitFailed,
 	} {
 		for _, output := range []string{"table", "json"} {
-			c := newCLI(t)
+			c := newShell(t)
 			c.server.Say("GET /cluster/status", said(`{"state":"`+state+`"}`))
 			o := c.run("status", "--output", output)
 			assert.Equal(t, want, o.status, "exit status for %s as %s", state, output)
@@ -55,7 +54,7 @@ func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
 }
 
 func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers", said(`{"workers":[{"worker_id":"n-1","state":"healthy","total_bytes":1},
 	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"name":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
@@ -63,19 +62,6 @@ func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
 		firstLines(out, 2))
 	assert.Regexp(t, `east-2 +decommissioned \(unplanned\), no heartbeat for [0-9]+h`, out)
-}
-
-func TestWorkers_ShowsSilenceAndTellsACrashFromAPlannedRemoval(t *testing.T) {
-	since := api.Timestamp("2026-01-01T00:00:00Z")
-	for want, w := range map[string]api.Worker{
-		"healthy, no heartbeat for 37 s":                 {State: "healthy", SilentSince: &since},
-		"unreachable (unplanned), no heartbeat for 37 s": {State: "unreachable", SilentSince: &since},
-		"unreachable, no heartbeat for 37 s":             {State: "unreachable", SilentSince: &since, Draining: true},
-		"degraded, recovering":                           {State: "degraded", LastHeartbeatAt: &since},
-		"left (removed by an operator)":                  {State: "left"},
-	} {
-		assert.Equal(t, want, (&worker{Worker: w}).condition(since.Time().Add(37*time.Second)))
-	}
 }
 
 func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
@@ -86,7 +72,7 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 	defer alive.Close()
 	dead := httptest.NewServer(http.NotFoundHandler())
 	dead.Close()
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers", said(`{"unchecked":true,"workers":[{"worker_id":"n-1","state":"healthy","http_address":"`+alive.URL+`"},
 	 {"worker_id":"n-2","state":"healthy","name":"east-2","address":"10.0.0.2:1","http_address":"`+dead.URL+`"}]}`))
 	out := c.must("workers", "--token", "secret")
@@ -97,7 +83,7 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 }
 
 func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	const done = `{"job_id":"7","kind":"adapt","state":"done"}`
 	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`),
 		said(`{"jobs":[`+aJob("running", "1")+`,`+
@@ -113,24 +99,14 @@ func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
 }
 
 func TestServers_SeveralCanBeNamed(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.environ = []string{"TIERCEL_SERVER=127.0.0.1:1," + c.server.URL}
 	o := c.run("status")
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1")
 	assert.Contains(t, o.stderr, "; trying another node\n")
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		return clienttest.Fault{Status: 421, Code: "invalid_argument"}
 	}
-	assert.Equal(t, exitFailed, c.run("status").status)
-}
-
-func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
-	var s clusterStatus
-	s.Workers = &api.StatusWorkers{Total: 3, Healthy: new(3)}
-	assert.Equal(t, "3: 3 healthy", s.workers())
-	s.Warnings = []api.Warning{{Code: "workers_silent"}}
-	assert.Equal(t, "3: not all answer", s.workers())
-	s.Workers.Healthy, s.Workers.Degraded = new(2), new(1)
-	assert.Equal(t, "3: 2 healthy, 1 degraded", s.workers())
+	assert.Equal(t, cli.ExitFailed, c.run("status").status)
 }

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func TestQuota_ListsAllPagesAndOneTenant(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /quotas",
 		said(`{"quotas":[{"tenant":"a","limit_bytes":2048,"used_bytes":1024,"reserved_bytes":512,"over_quota":false,"files":3,"forecast_full_at":"2026-03-04T05:06:07Z"},
 		 {"tenant":"b","limit_bytes":100,"used_bytes":150,"reserved_bytes":0,"over_quota":true,"files":1,"forecast_full_at":null}],"next_cursor":"xyz"}`),
@@ -32,7 +34,7 @@ c none 7 B 0 B - 1 -`, lines(c.must("quota")))
 	c.server.Say("GET /quotas", none, none, limited)
 	for _, output := range []string{"table", "json"} {
 		o := c.run("quota", "list", "nobody", "-o", output)
-		assert.Equal(t, exitFailed, o.status, output)
+		assert.Equal(t, cli.ExitFailed, o.status, output)
 		assert.Empty(t, o.stdout, output)
 		assert.Contains(t, o.stderr, "tenant nobody was not found", output)
 		assert.Contains(t, o.stderr, "tiercel quota set nobody SIZE", output)
@@ -41,7 +43,7 @@ c none 7 B 0 B - 1 -`, lines(c.must("quota")))
 }
 
 func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /quotas", said(`{"tenant":"a","limit_bytes":10737418240,"used_bytes":1024}`),
 		said(`{"tenant":"a","limit_bytes":1000,"used_bytes":1524,"over_quota":true}`),
 		said(`{"tenant":"a","limit_bytes":null,"used_bytes":1524}`))
@@ -63,7 +65,7 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 		{"quota", "sett"}, {"quota", "set", "a"}, {"quota", "set", "a", "10G"}, {"quota", "set", "a", "-1"},
 		{"quota", "set", "A", "1"}, {"quota", "remove"}, {"quota", "list", "a", "b"},
 	} {
-		assert.Equal(t, exitUsage, c.run(wrong...).status, "%v", wrong)
+		assert.Equal(t, cli.ExitUsage, c.run(wrong...).status, "%v", wrong)
 	}
 	assert.Len(t, c.server.Asked, 3, "nothing was asked of the server")
 	for _, subcommand := range []string{"list", "set", "remove", "verify"} {
@@ -72,19 +74,19 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 }
 
 func TestQuota_VerifyFailsWhenSomethingIsCountedWrongly(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /quotas/verify", said(`{"ok":true,"tenants":2,"files":7,"differences":[]}`),
 		said(`{"ok":false,"tenants":2,"files":7,"differences":[{"tenant":"a","counted_bytes":5,"found_bytes":6,`+
 			`"counted_files":1,"found_files":2}]}`))
 	assert.Equal(t, "7 files in 2 tenants were added up\n", c.must("quota", "verify"))
 	o := c.run("quota", "verify")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Contains(t, o.stdout, "tenant a: 5 bytes in 1 files are counted, its files are 6 bytes in 2")
 	assert.Contains(t, o.stderr, "the usage of 1 tenant does not match the total size of the files")
 }
 
 func TestQuota_LimitsFilesWithoutTouchingTheLimitOnBytes(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	limited := said(`{"tenant":"a","limit_bytes":null,"limit_files":5,"used_bytes":7,"files":2}`)
 	c.server.Say("POST /quotas", limited, limited, said(`{"tenant":"a","used_bytes":7}`))
 	assert.Equal(t, "tenant a has no limit on bytes; it uses 7 B\nit may have 5 files, and has 2\n",

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func TestReplicationFiles_FollowsThePagesToTheirEnd(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/replication/files",
 		said(`{"files":[],"next_cursor":"one"}`),
 		said(`{"files":[{"tenant":"acme","path":"/a b","tier":1,"version":7,"size_bytes":2048,"state":"lost",`+
@@ -28,7 +30,7 @@ damaged 3 1 B 9 zeta /c`, lines(c.must("replication", "files")))
 }
 
 func TestReplicationFiles_AsJSONIsOneObjectOnEachLine(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/replication/files", said(`{"files":[{"tenant":"acme","path":"/a","version":7,"size_bytes":5,"state":"lost","volume_ids":[3]},
 	 {"tenant":"acme","path":"/b","version":8,"size_bytes":6,"state":"lost","volume_ids":[3]}],"next_cursor":""}`), said(`{"files":[],"next_cursor":""}`))
 	t.Setenv("TIERCEL_TENANT", "zeta")
@@ -42,7 +44,7 @@ func TestReplicationFiles_AsJSONIsOneObjectOnEachLine(t *testing.T) {
 }
 
 func TestReplicationFiles_SaysThatThereAreNone(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/replication/files", said(`{"files":[],"next_cursor":""}`),
 		said(`{"files":[],"next_cursor":""}`))
 	assert.Equal(t, "no file is stranded, damaged or lost\n", c.must("replication", "files"))
@@ -51,16 +53,16 @@ func TestReplicationFiles_SaysThatThereAreNone(t *testing.T) {
 
 func TestReplicationFiles_RefusesWhatItDoesNotKnow(t *testing.T) {
 	for _, args := range [][]string{{"--state", "gone"}, {"--state", "LOST"}, {"--tenant", "A B"}, {"more"}} {
-		c := newCLI(t)
+		c := newShell(t)
 		o := c.run(append([]string{"replication", "files"}, args...)...)
-		assert.Equal(t, exitUsage, o.status, "%v: %s", args, o.stderr)
+		assert.Equal(t, cli.ExitUsage, o.status, "%v: %s", args, o.stderr)
 		assert.Empty(t, c.server.Asked)
 	}
 }
 
 func TestReplicationFiles_CompletesTheState(t *testing.T) {
-	words, _ := newCLI(t).offered("replication files --state ")
+	words, _ := newShell(t).offered("replication files --state ")
 	assert.Equal(t, "stranded damaged lost", words)
-	words, _ = newCLI(t).offered("jobs --state ")
+	words, _ = newShell(t).offered("jobs --state ")
 	assert.Equal(t, "running paused done cancelled failed", words)
 }

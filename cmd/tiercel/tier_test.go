@@ -7,13 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 const tierOne = `{"id":1,"name":"critical","replication":"sync","copies":3,"consistency":"strong","min_copies":2,` +
 	`"disk_preference":"ssd","prefixes":["/models/"],"suffixes":[".emm"],"defaults":[],"files":2,"logical_bytes":9}`
 
 func TestTier_ShowsAndSets(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /tiers", said(`{"tiers":[`+tierOne+`,{"id":3,"name":"rebuildable","copies":1}]}`))
 	const header = "TIER NAME COPIES LEAST REPLICATION CONSISTENCY DISK PATHS"
 	assert.Equal(t, header+"\n1 critical 3 2 sync strong ssd /models/ *.emm\n3 rebuildable 1 0", lines(c.must("tier")))
@@ -29,7 +30,7 @@ func TestTier_ShowsAndSets(t *testing.T) {
 }
 
 func TestTierSet_ARefusalNamesTheFlags(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("PUT /tiers/1/config",
 		clienttest.Answer{
 			Status: 400, Body: "invalid_argument",
@@ -53,18 +54,18 @@ func TestTierSet_ARefusalNamesTheFlags(t *testing.T) {
 		"tiercel: tier 1: refused by the test (invalid_argument)\nSee 'tiercel tier set --help'.\n",
 	} {
 		o := c.run(set...)
-		assert.Equal(t, exitUsage, o.status, "as of config set")
+		assert.Equal(t, cli.ExitUsage, o.status, "as of config set")
 		assert.Equal(t, want, o.stderr)
 	}
-	assert.Equal(t, exitFailed, c.run(set...).status, "what the licence lacks is no wrong usage")
+	assert.Equal(t, cli.ExitFailed, c.run(set...).status, "what the licence lacks is no wrong usage")
 }
 
 func TestConfigSet_ListsEveryProblemAndAsksForNothing(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	o := c.run("config", "set", "nokey=1", "scrub_bytes_per_second=fast", "placement.weights.io_load=7", "word",
 		"rebalance.automatic=maybe", "version=3",
 		"compaction.merge_below_bytes=1MiB/s", "scrub_bytes_per_second=1", "rebalance.spread=default")
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Empty(t, c.server.Requests)
 	assert.Contains(t, o.stderr, "tiercel: 8 problems, nothing was changed: ")
 	for _, problem := range []string{
@@ -82,7 +83,7 @@ func TestConfigSet_ListsEveryProblemAndAsksForNothing(t *testing.T) {
 }
 
 func TestConfigSet_GoesBackToDefaultsAndTakesAVersion(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/config", said(`{"version":12}`))
 	c.server.Say("PUT /cluster/config", said(`{"version":13}`))
 	c.must("config", "set", "scrub_bytes_per_second=default", "rebalance.automatic=default",
@@ -94,7 +95,7 @@ func TestConfigSet_GoesBackToDefaultsAndTakesAVersion(t *testing.T) {
 }
 
 func TestConfig_GetsAndSets(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/config", said(`{"version":12,"background_bytes_per_second":0,`+
 		`"scrub_bytes_per_second":8388608,"compaction":{"merge_below_bytes":67108864},"rebalance":{"spread":0.1,`+
 		`"automatic":true}}`))
@@ -107,7 +108,7 @@ version 12`, lines(c.must("config")))
 	assert.Equal(t, "8388608\n", c.must("config", "get", "scrub_bytes_per_second"), "exact, for a script")
 	assert.JSONEq(t, `{"rebalance.spread":0.1}`, c.must("config", "get", "rebalance.spread", "-o", "json"))
 	o := c.run("config", "get", "rebalance.spred")
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Contains(t, o.stderr, "did you mean rebalance.spread?")
 	for key, hint := range map[string]string{
 		"rebalance":    "did you mean rebalance.automatic or rebalance.spread?",
@@ -115,7 +116,7 @@ version 12`, lines(c.must("config")))
 		"spread":       "did you mean rebalance.spread?", "colour": "'tiercel config keys' lists them",
 	} {
 		o := c.run("config", "get", key)
-		assert.Equal(t, exitUsage, o.status, key)
+		assert.Equal(t, cli.ExitUsage, o.status, key)
 		assert.Contains(t, o.stderr, hint, key)
 	}
 
@@ -131,27 +132,27 @@ version 12`, lines(c.must("config")))
 	assert.Equal(t, "12", last.IfMatch, "what somebody else has changed is not overwritten")
 	assert.JSONEq(t, `{"scrub_bytes_per_second":20971520,"rebalance":{"spread":0.2,"automatic":false},`+
 		`"compaction":{"merge_below_bytes":1024},"x":{"y":"odd"}}`, last.Body)
-	assert.Equal(t, exitFailed, c.run(set...).status)
+	assert.Equal(t, cli.ExitFailed, c.run(set...).status)
 	o = c.run(set...)
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Contains(t, o.stderr, "'tiercel config keys' lists the keys")
 }
 
 func TestConfig_SaysWhatHasNoEffectByTheLicence(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/config", said(`{"version":12,"rebalance":{"automatic":true},
 	 "without_effect":[{"key":"rebalance.automatic","feature":"auto_rebalancing","level":"enterprise","current_level":"free"}]}`))
 	const why = "auto rebalancing needs the licence level enterprise, and this cluster has free"
 	assert.Equal(t, "rebalance.automatic true (no effect: "+why+")\nversion 12", lines(c.must("config", "show")))
 	o := c.run("config", "get", "rebalance.automatic")
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Equal(t, "true\n", o.stdout, "exact, for a script")
 	assert.Equal(t, "note: rebalance.automatic is true and has no effect: "+why+"\n", o.stderr)
-	assert.Equal(t, exitUsage, c.run("config", "get", "without_effect").status, "it is no setting")
+	assert.Equal(t, cli.ExitUsage, c.run("config", "get", "without_effect").status, "it is no setting")
 }
 
 func TestExplain_ShowsScoresRefusalsAndWhereTheFileIs(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/placement/explain", said(`{"path":"/models/a","tier":1,"tier_reason":"the path begins with /models/","copies":3,"min_copies":2,
 	 "weights":{"free_capacity":0.4,"disk_type":0.3,"io_load":0.2,"latency":0.1},
 	 "workers":[{"worker_id":"n-1","terms":{"free_capacity":1,"disk_type":0.5,"io_load":0.25,"latency":0.75},"score":0.6,"open_volumes":2,"refusal":null,"chosen":true,"place":1},
@@ -181,7 +182,7 @@ volume 6 on n-2, n-1`, lines(c.must("explain", "/models/a", "--size", "2GiB", "-
 }
 
 func TestReplication_ShowsDebtAndLag(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/replication", said(`{"pending_operations":2,"tiers":[
 	 {"tier":1,"name":"critical","volumes":{"open":1,"sealed":2,"retiring":0,"degraded":1,"stranded":0,"lost":0},"debt_bytes":2048,"oldest_debt_seconds":7.4,"followers":[]},
 	 {"tier":2,"name":"important","volumes":{"open":1},"followers":[{"worker_id":"n-2","lag_bytes":512,"lag_ms":6},{"worker_id":"n-3"}]}]}`))
@@ -193,9 +194,7 @@ tier 2: n-2 is 512 B behind, by 6 ms
 }
 
 func TestStatus_ShowsDebtByTierAndAge(t *testing.T) {
-	s := clusterStatus{}
-	assert.Contains(t, s.table(), "debt       unknown")
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/status", said(`{"replication":{"debt_bytes":{"1":2048,"2":0,"3":1},`+
 		`"oldest_debt_seconds":7.4},"workers":{"total":2,"healthy":2,"draining":1}}`),
 		said(`{"replication":{"debt_bytes":{"1":0}}}`))

@@ -16,17 +16,19 @@ import (
 
 	"tiercel/clients/go/clienttest"
 	"tiercel/cluster/settings"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 // tree returns all commands, including subcommands.
-func tree(t *testing.T) []*command {
+func tree(t *testing.T) []*cli.Command {
 	t.Helper()
-	var out []*command
-	walkCommands((&app{}).rootCommand(), func(c *command) {
-		if c.HasParent() && c.Name() != "help" {
-			out = append(out, c)
+	var out []*cli.Command
+	root := new(cli.App).Prepare(rootCommand())
+	for rest := root.Commands(); len(rest) > 0; rest = slices.Concat(rest[0].Commands(), rest[1:]) {
+		if rest[0].Name() != "help" {
+			out = append(out, rest[0])
 		}
-	})
+	}
 	require.Greater(t, len(out), 30)
 	return out
 }
@@ -62,7 +64,7 @@ func TestTree_EveryExampleIsACallThatIsUnderstood(t *testing.T) {
 				if len(args) == 0 || strings.HasPrefix(args[0], "tiercel") {
 					continue
 				}
-				root := (&app{}).rootCommand() // flags keep what they were given
+				root := new(cli.App).Prepare(rootCommand()) // flags keep what they were given
 				found, rest, err := root.Find(args)
 				if !assert.NoError(t, err, line) || !assert.NoError(t, found.ParseFlags(rest), line) {
 					continue
@@ -105,8 +107,8 @@ func TestTree_ASlipInAFlagOfAnyCommandIsWrongUsageWithTheNearest(t *testing.T) {
 				flag = f.Name
 			}
 		})
-		o := newCLI(t).run(append(path, "--"+flag+"q")...)
-		assert.Equal(t, exitUsage, o.status, c.CommandPath())
+		o := newShell(t).run(append(path, "--"+flag+"q")...)
+		assert.Equal(t, cli.ExitUsage, o.status, c.CommandPath())
 		if flag != "" {
 			assert.Contains(t, o.stderr, "did you mean --"+flag, c.CommandPath())
 		}
@@ -119,15 +121,15 @@ func TestTree_ASlipInACommandIsWrongUsageWithTheNearest(t *testing.T) {
 		"jobs puase 1": "pause",
 		"tier sett 1":  "set", "master promot n-1": "promote",
 	} {
-		o := newCLI(t).run(strings.Fields(line)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		o := newShell(t).run(strings.Fields(line)...)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want, line)
 		assert.Contains(t, o.stderr, "unknown command", line)
 	}
 }
 
 func TestTree_CompletionIsThereForEveryShellAndKnowsValues(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for _, shell := range []string{"bash", "zsh", "fish"} {
 		assert.Contains(t, c.must("completion", shell), "tiercel", shell)
 	}
@@ -138,7 +140,7 @@ func TestTree_CompletionIsThereForEveryShellAndKnowsValues(t *testing.T) {
 }
 
 func TestTree_CompletionKnowsTiersAndAsksTheServerForWorkers(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers",
 		clienttest.Answer{
 			Body: `{"workers":[{"worker_id":"n-aa","address":"h:1","state":"healthy","role":"master"},` +
@@ -156,27 +158,27 @@ func TestTree_CompletionKnowsTiersAndAsksTheServerForWorkers(t *testing.T) {
 	}
 	// No server, one that refuses, one that is silent: nothing is offered, and nothing said.
 	c.server.Say("GET /cluster/workers", clienttest.Answer{Status: 403, Body: "permission_denied"})
-	nowhere := newCLI(t)
+	nowhere := newShell(t)
 	nowhere.environ = []string{"TIERCEL_SERVER=http://127.0.0.1:1"}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer silent.Close()
-	mute := newCLI(t)
+	mute := newShell(t)
 	mute.environ = []string{"TIERCEL_SERVER=http://" + silent.Addr().String(), "TIERCEL_TOKEN=x"}
-	for name, c := range map[string]*cli{"refused": c, "nowhere": nowhere, "silent": mute} {
+	for name, c := range map[string]*shell{"refused": c, "nowhere": nowhere, "silent": mute} {
 		o := c.run("__complete", "drain", "")
-		assert.Equal(t, exitDone, o.status, name)
+		assert.Equal(t, cli.ExitDone, o.status, name)
 		assert.Equal(t, ":4\n", o.stdout, name)
 		assert.NotContains(t, o.stderr, "tiercel:", name)
 	}
 }
 
 func TestConfigKeys_ListsEveryKeyAndAsksNoServer(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	table := c.must("config", "keys")
 	for _, f := range settings.All() {
 		assert.Regexp(t, `(?m)^`+regexp.QuoteMeta(f.Key)+` +`+regexp.QuoteMeta(string(f.Kind))+` +`+
-			regexp.QuoteMeta(defaultOf(f))+` +`+regexp.QuoteMeta(f.About)+`$`, table)
+			`\S.* +`+regexp.QuoteMeta(f.About)+`$`, table)
 	}
 	assert.Regexp(t, `(?m)^scrub_bytes_per_second +whole number +8\.0 MiB/s +Bytes`, table)
 	assert.Regexp(t, `(?m)^disk.warn_used_share +share, 0 to 1 +0\.8 +Used`, table)
@@ -187,7 +189,7 @@ func TestConfigKeys_ListsEveryKeyAndAsksNoServer(t *testing.T) {
 }
 
 func TestServerCheck_ShowsEverySettingWithItsSourceOrAllProblems(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.environ = []string{"TIERCEL_RACK=r-7"}
 	table := c.must("server", "--check", "--http", "127.0.0.1:1")
 	assert.Regexp(t, `(?m)^http +127.0.0.1:1 +--http$`, table)
@@ -199,7 +201,7 @@ func TestServerCheck_ShowsEverySettingWithItsSourceOrAllProblems(t *testing.T) {
 
 	c.environ = []string{"TIERCEL_RAK=r-7"}
 	o := c.run("server", "--check", "--disk-type", "tape", "--htpp", "x")
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	for _, want := range []string{
 		"3 problems", "did you mean --http?", "did you mean TIERCEL_RACK?", `"tape" is not one of`,
 	} {
@@ -209,7 +211,7 @@ func TestServerCheck_ShowsEverySettingWithItsSourceOrAllProblems(t *testing.T) {
 }
 
 func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	dir := t.TempDir()
 	wrong := filepath.Join(dir, "wrong")
 	require.NoError(t, os.WriteFile(wrong, []byte("no: [such"), 0o600))
@@ -226,7 +228,7 @@ func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
 				all = append(all, "--check")
 			}
 			o := c.run(all...)
-			assert.Equal(t, exitUsage, o.status, "%v", all)
+			assert.Equal(t, cli.ExitUsage, o.status, "%v", all)
 			for i := 1; i < len(args); i += 2 {
 				if args[i-1] != "--tls-key" { // a pair is read together
 					assert.Contains(t, o.stderr, args[i], "%v", all)
@@ -237,29 +239,29 @@ func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
 	}
 	assert.NoDirExists(t, missing("data"), "nothing was started")
 	o := c.run("server", "--check", "--disk-type", "tape", "--license", missing("license"))
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	for _, want := range []string{`"tape" is not one of`, missing("license")} {
 		assert.Contains(t, o.stderr, want, "all problems at once")
 	}
 }
 
 func TestCommands_RefuseAVariableThatIsNearlyTheirs(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.environ = []string{"TIERCEL_SEVER=http://127.0.0.1:1"}
 	o := c.run("status")
-	assert.Equal(t, exitUsage, o.status)
+	assert.Equal(t, cli.ExitUsage, o.status)
 	assert.Contains(t, o.stderr, "did you mean TIERCEL_SERVER?")
 	assert.Empty(t, c.server.Requests)
 }
 
 func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /retier",
 		said(`{"moved":2,"unchanged":1,"moved_bytes":10,"failed":[],"next":"/a/m"}`),
 		said(`{"moved":1,"unchanged":0,"moved_bytes":5,"failed":[{"path":"/a/z","code":"cluster_full","message":"no `+
 			`room"}],"next":""}`))
 	o := c.run("tier", "move", "3", "-r", "/a/")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t, "moved 3 files, 15 B, to tier 3; 1 were there already\n", o.stdout)
 	assert.Equal(t, "tiercel: /a/z: no room (cluster_full)\n", o.stderr)
 	require.Len(t, c.server.Asked, 2)
@@ -276,24 +278,24 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 		"tier move 1 /a/": "is not a path",
 	} {
 		o := c.run(strings.Fields(line)...)
-		assert.Equal(t, exitUsage, o.status, line)
+		assert.Equal(t, cli.ExitUsage, o.status, line)
 		assert.Contains(t, o.stderr, want)
 	}
 }
 
 func TestReleaseBrake_SaysThatItIsReleasedOrWhyNot(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /cluster/storm-brake/release", said(`{}`), clienttest.Answer{Status: 409, Body: "conflict"})
 	assert.Equal(t, "mass repair goes on\n", c.must("workers", "release-brake"))
-	assert.Equal(t, exitFailed, c.run("workers", "release-brake").status)
+	assert.Equal(t, cli.ExitFailed, c.run("workers", "release-brake").status)
 }
 
 func TestTierMove_OfADirectorySaysWhatTakesIt(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Store("/a/b", "1")
 	c.server.Say("POST /retier", clienttest.Answer{Status: 404, Body: "not_found"})
 	o := c.run("tier", "move", "3", "/a")
-	assert.Equal(t, exitFailed, o.status)
+	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t,
 		"tiercel: tier move: there is no file /a, but there are files below it; -r /a/ takes them all (not_found)\n",
 		o.stderr)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
@@ -25,8 +27,8 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"status --server", "--server needs a value: --server URL"},
 		{"put a /b --follow=perhaps", `--follow "perhaps" is neither true nor false`},
 		{"pit", "put"},
-		{"put", "SRC and DST wanted, no argument given"},
-		{"put a", "SRC and DST wanted, 1 argument given"},
+		{"put", "missing argument SRC; usage: tiercel "},
+		{"put a", "missing argument DST; usage: tiercel "},
 		{"put a dst", `must start with "/"`},
 		{"put --teir 1 a /b", "unknown flag: --teir; did you mean --tier?"},
 		{"put --tier 9 a /b", `--tier "9" is not 1 (critical), 2 (important) or 3 (rebuildable)`},
@@ -37,23 +39,23 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"put --timeout 0s a /b", "--timeout 0s must be greater than zero"},
 		{"put --timeout soon a /b", "soon"},
 		{"put a b /c", "need a DST that ends in /"},
-		{"get /a", "SRC and DST wanted"},
-		{"get /a b c", `"c" is unexpected: only SRC and DST wanted`},
+		{"get /a", "missing argument DST; usage: tiercel "},
+		{"get /a b c", `unexpected argument "c"; usage: tiercel get SRC DST`},
 		{"get /a - -o json", "cannot take both"},
 		{"ls relative", `"relative" is not a path`},
 		{"ls --limit -1", "must not be negative"},
-		{"ls a b", `"b" is unexpected`},
-		{"rm", "at least one PATH wanted"},
+		{"ls a b", `unexpected argument "b"`},
+		{"rm", "missing argument PATH; usage: tiercel "},
 		{"rm /a/", "add -r"},
 		{"rm -r /", "add --all"},
-		{"mv /a", "FROM and TO wanted"},
+		{"mv /a", "missing argument TO; usage: tiercel "},
 		{"mv -r /a /a/b", "one is inside the other"},
-		{"status now", `"now" is unexpected: no arguments are taken`},
+		{"status now", `unexpected argument "now"`},
 		{"quota forecast", `unknown command "forecast" for "tiercel quota"; there are list, remove, set, verify`},
 		{"status --output xml", `--output "xml" is neither table nor json`},
 		{"status --server ftp://x", "must begin with http:// or https://"},
 		{"ls --tenant Bad", "the tenant must be"},
-		{"status --tenant acme", "'tiercel status' is not about the files of one tenant; leave it out"},
+		{"status --tenant acme", "'tiercel status' does not work on the files of one tenant; omit --tenant"},
 		{"config set a=1 --tenant acme", "'tiercel config set' is not about"},
 		{"quota --tenant acme", "see 'tiercel quota list TENANT'"},
 		{"quota list --tenant acme", "leave it out, and give TENANT without it"},
@@ -61,7 +63,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"ls -1", `"-1" is negative, and no flag`},
 		{"version --output xml", "neither table nor json"},
 		{"fsck --jobs 0", "--jobs 0"},
-		{"rebalance now", `"now" is unexpected`},
+		{"rebalance now", `unexpected argument "now"`},
 		{"rebalance --limit 50Q", `--limit: "50Q" is not a size`},
 		{"rebalance --limit 0", "--limit must be greater than zero"},
 		{"rebalance --dry-run --watch", "--dry-run starts nothing"},
@@ -74,21 +76,21 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"dev --nodes abc", "--nodes \"abc\" is not a number"},
 		{"quota set A_ 10", "TENANT \"A_\": the tenant must"},
 		{"scrub --limt 5", "unknown flag: --limt; did you mean --limit?"},
-		{"drain", "one WORKER wanted, no argument given"},
+		{"drain", "missing argument WORKER; usage: tiercel "},
 		{"drain n-1 --dry-run --cancel", "only one of --dry-run, --cancel and --watch"},
 		{"drain n-1 --cancel --watch", "only one of --dry-run, --cancel and --watch"},
-		{"jobs 1 2", `"2" is unexpected`},
+		{"jobs 1 2", `unexpected argument "2"`},
 		{"jobs 1 --kind repair", "--kind and --state filter the list"},
-		{"jobs pause", "one ID wanted, no argument given"},
+		{"jobs pause", "missing argument ID; usage: tiercel "},
 		{"tier show 4", `TIER "4" is not 1 (critical)`},
 		{"tier set 1", "nothing to change: give --copies"},
 		{"tier set 1 --copies many", `--copies "many" is neither a number nor the word default`},
 		{"tier set x --copies 1", `TIER "x" is not 1`},
-		{"explain", "one PATH wanted"},
+		{"explain", "missing argument PATH; usage: tiercel "},
 		{"explain a", `must start with "/"`},
 		{"explain /a --size big", `--size: "big" is not a size`},
 		{"explain /a --tier 9", `--tier "9" is not 1 (critical)`},
-		{"config set", "at least one KEY=VALUE wanted"},
+		{"config set", "missing argument KEY=VALUE; usage: tiercel "},
 		{"config set automatic", `"automatic" is not KEY=VALUE`},
 		{"config set a=1 a=2", "a is given twice"},
 		{"config set a.b=1 a=2", "a and a key below it cannot both be set"},
@@ -110,7 +112,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"bench --tenant Bad", "the tenant must be"},
 		{"bench --output xml", "neither table nor json"},
 		{"bench --tls-cert nowhere", "--tls-cert and --tls-key: give both or none"},
-		{"server extra", `"extra" is unexpected`},
+		{"server extra", `unexpected argument "extra"`},
 		{"server --joined a:1", "unknown flag: --joined"},
 		{"server --join a", "is not host:port"},
 		{"sim --nodes 99", "it must be 1 to 50"},
@@ -128,9 +130,9 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"token create --name a --role admin --cluster --tenant b", "or --cluster"},
 		{"token create --name a --role admin --cluster --expires yesterday", "nor a duration from now"},
 		{"token create --name a --role admin --cluster --expires 2001-01-01", "is over already"},
-		{"token revoke", "one NAME wanted"},
+		{"token revoke", "missing argument NAME; usage: tiercel "},
 		{"certs", "a subcommand is missing"},
-		{"certs node", "one NAME wanted"},
+		{"certs node", "missing argument NAME; usage: tiercel "},
 		{"certs node a/b", `the name "a/b" must be`},
 		{"certs node a --days 9999", "1 to 825 are allowed"},
 		{"certs node a --names https://x", "is neither an address nor a host name"},
@@ -139,7 +141,7 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"status --tls-cert nowhere", "--tls-cert and --tls-key: give both or none"},
 		{"status --tls-cert nowhere --tls-key nowhere", "nowhere and nowhere cannot be used"},
 		{"server --tls-client-auth require", "require needs --tls-ca"},
-		{"certs client", "one NAME wanted"},
+		{"certs client", "missing argument NAME; usage: tiercel "},
 		{"server --datadir x", "unknown flag: --datadir; did you mean --data-dir?"},
 		{"server --http nowhere --disk-type tape", "2 problems in the configuration"},
 		{"server --http 0.0.0.0:80", "add --insecure"},
@@ -147,9 +149,9 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.line, func(t *testing.T) {
-			cli := newCLI(t)
-			o := cli.run(strings.Fields(c.line)...)
-			assert.Equal(t, exitUsage, o.status)
+			sh := newShell(t)
+			o := sh.run(strings.Fields(c.line)...)
+			assert.Equal(t, cli.ExitUsage, o.status)
 			assert.Contains(t, o.stderr, c.want)
 			assert.Contains(t, o.stderr, "--help", "a hint")
 			begins := "tiercel: "
@@ -159,13 +161,13 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 			assert.True(t, strings.HasPrefix(o.stderr, begins), o.stderr)
 			assert.NotContains(t, o.stderr, "wrong usage")
 			assert.Empty(t, o.stdout)
-			assert.Empty(t, cli.server.Requests)
+			assert.Empty(t, sh.server.Requests)
 		})
 	}
 }
 
 func TestHelp_EveryCommandShowsAnExample(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	commands := []string{"server", "put", "get", "ls", "rm", "mv", "cp", "status", "fsck", "version",
 		"rebalance", "jobs", "drain", "scrub", "replication", "tier", "config", "explain", "token", "certs", "bench"}
 	overview := c.must("--help")

@@ -11,11 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/clients/go/clienttest"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 // What the API says by its own names is said by those of the command line.
 func TestRefusals_NameCommandsAndFlags(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	refusal := func(line string, status int, code, message string) {
 		c.server.Say(line, clienttest.Answer{Status: status, Body: code, Message: message})
 	}
@@ -35,15 +36,15 @@ func TestRefusals_NameCommandsAndFlags(t *testing.T) {
 	} {
 		refusal("GET /cluster/placement/explain", 404, "not_found", message)
 		o := c.run("explain", "/a", "--from", "n-x")
-		assert.Equal(t, exitUsage, o.status)
+		assert.Equal(t, cli.ExitUsage, o.status)
 		assert.True(t, strings.HasPrefix(o.stderr, noWorker), o.stderr)
 	}
 	refusal("GET /cluster/placement/explain", 404, "not_found", "there is no tenant")
-	assert.Equal(t, exitFailed, c.run("explain", "/a", "--from", "n-x").status)
+	assert.Equal(t, cli.ExitFailed, c.run("explain", "/a", "--from", "n-x").status)
 }
 
 func TestExplain_ToATokenOfOneTenantSaysWhatItIsNotTold(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/placement/explain",
 		said(`{"path":"/a","tier":1,"tier_reason":"asked for","copies":2,"min_copies":1,"workers":[],"choice":["n-1",`+
 			`"n-2"],"open_volumes":[],"current":null}`))
@@ -59,7 +60,7 @@ the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound 
 }
 
 func TestExplain_SaysWhatASuspectIs(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/placement/explain",
 		said(`{"path":"/a","tier":1,"workers":[{"worker_id":"n-1","refusal":"suspect","detail":"it did not open a `+
 			`volume in time"}],"current":null}`))
@@ -69,7 +70,7 @@ func TestExplain_SaysWhatASuspectIs(t *testing.T) {
 }
 
 func TestReleaseBrake_WhereNoneHoldsSaysSo(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	for status, released := range map[string]bool{
 		`{"storm_brake":{"engaged":false}}`: false, `{"storm_brake":{"engaged":true}}`: true,
 		`{"storm_brake":{"engaged":null}}`: true, `{}`: true,
@@ -87,7 +88,7 @@ func TestReleaseBrake_WhereNoneHoldsSaysSo(t *testing.T) {
 }
 
 func TestLicense_AFileThatIsNoneIsToldWithItsSize(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	file := filepath.Join(t.TempDir(), "big")
 	require.NoError(t, os.WriteFile(file, make([]byte, 3<<20), 0o600))
 	for _, subcommand := range []string{"install", "verify"} {
@@ -100,7 +101,7 @@ func TestLicense_AFileThatIsNoneIsToldWithItsSize(t *testing.T) {
 }
 
 func TestLicense_VerifySaysNothingOfWorkersThatItCannotKnow(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	text := c.must("license", "issue", "--level", "standard")
 	file := filepath.Join(t.TempDir(), "l")
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o600))

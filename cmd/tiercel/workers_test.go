@@ -11,7 +11,7 @@ import (
 
 func TestWorkers_ThoseThatLeftAreShownWhenAskedFor(t *testing.T) {
 	const list = `{"workers":[{"worker_id":"n-1","state":"healthy"},{"worker_id":"n-2","state":"left"}]}`
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers", said(list))
 	out := c.must("workers")
 	assert.NotContains(t, out, "n-2")
@@ -21,7 +21,7 @@ func TestWorkers_ThoseThatLeftAreShownWhenAskedFor(t *testing.T) {
 }
 
 func TestWorkersRemove_SaysWhatTheClusterCannotGiveWithoutIt(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers/n-1", said(`{"worker_id":"n-1","state":"healthy"}`),
 		said(`{"worker_id":"n-1","state":"left"}`))
 	c.server.Say("GET /cluster/status", said(`{"warnings":["old"]}`), said(`{"warnings":["old","two stay"]}`))
@@ -32,7 +32,7 @@ func TestWorkersRemove_SaysWhatTheClusterCannotGiveWithoutIt(t *testing.T) {
 }
 
 func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 409, Body: "conflict"},
 		clienttest.Answer{Status: 204}, clienttest.Answer{Status: 204})
 	assert.Equal(t,
@@ -52,13 +52,13 @@ func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
 }
 
 func TestMaster_SaysThatAnOperatorPromotedIt(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/master", said(`{"worker_id":"n-1","epoch":"1.3","since":"then","promoted":true}`))
 	assert.Contains(t, c.must("master"), "promoted   by an operator")
 }
 
 func TestPromote_EndsWhenTheWorkerLeads(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("POST /cluster/master/promote", said(`{"worker_id":"n-2","epoch":"1.3","already":false}`),
 		said(`{"worker_id":"n-2","epoch":"1.3","already":true}`))
 	c.server.Say("GET /cluster/master", said(`{"worker_id":"n-1","epoch":"1.2"}`),

@@ -162,6 +162,8 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 		return ""
 	case under(inner, "cmd") && !under(f.dir, "cmd"), under(inner, "bench") && !under(f.dir, "bench"):
 		return "nobody imports " + inner + "; it wires or measures, move what is shared below it"
+	case under(inner, "cmd/tiercel/internal/command") && f.dir != "cmd/tiercel":
+		return "only the root command imports " + inner + "; move what is shared to cmd/tiercel/internal/cli"
 	case under(inner, "actors/edge") && under(f.dir, "actors") && !isComposition(f.dir):
 		return "no actor imports actors/edge: it blocks; send a message and handle the reply"
 	}

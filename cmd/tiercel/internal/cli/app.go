@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"tiercel/cmd/tiercel/internal/transfer"
+)
+
+// Exit statuses of every command.
+const (
+	ExitDone   = 0
+	ExitFailed = 1
+	ExitUsage  = 2
+)
+
+// App holds the standard streams and the environment of a command.
+type App struct {
+	Stdin   io.Reader
+	Stdout  io.Writer
+	Stderr  io.Writer
+	Environ []string // as of os.Environ
+}
+
+type appKey struct{}
+
+// AppOf returns the App that is running a command.
+func AppOf(c *Command) *App { return c.Context().Value(appKey{}).(*App) }
+
+// Run executes one command line and returns the exit status.
+func (a *App) Run(ctx context.Context, root *Command, args []string) int {
+	a.Prepare(root).SetArgs(args)
+	began := false
+	root.PersistentPreRun = func(*Command, []string) { began = true }
+	cmd, err := root.ExecuteContextC(context.WithValue(ctx, appKey{}, a))
+	if err == nil {
+		return ExitDone
+	}
+	var usage *UsageError
+	hint := fmt.Sprintf("See '%s --help'.", cmd.CommandPath())
+	if errors.As(err, &usage) && usage.Hint != "" {
+		hint = usage.Hint
+	}
+	return a.fail(err, !began || usage != nil || errors.Is(err, transfer.ErrUsage), hint, a.wantsJSON(cmd, args))
+}
+
+// Note prints a message on standard error.
+func (a *App) Note(message string) { fmt.Fprintln(a.Stderr, "tiercel: "+strings.TrimSpace(message)) }
+
+// Notef is Note with a format.
+func (a *App) Notef(format string, args ...any) { a.Note(fmt.Sprintf(format, args...)) }
+
+// variable returns the value of an environment variable, or "".
+func (a *App) variable(name string) string {
+	for _, pair := range a.Environ {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value
+		}
+	}
+	return ""
+}

@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	tiercel "tiercel/clients/go"
+)
+
+// Command is a command or subcommand. Its usage line (Use) determines how many arguments it takes.
+type Command = cobra.Command
+
+// Call is one run of a command. It is also the writer for the command's result; see Write.
+type Call struct {
+	*App
+	Args  []string
+	JSON  bool // --output json
+	Quiet bool // --quiet
+	Jobs  int  // --jobs
+
+	Conn    *tiercel.Client // nil unless the command calls a server
+	Options tiercel.Options // of Conn
+	Raw     json.RawMessage // a response as the server sent it; see KeepRaw
+
+	cmd      *Command
+	writeErr error
+}
+
+// Plain completes a command that has no common flags.
+func Plain(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
+	if cmd.Args == nil {
+		cmd.Args = checkArguments
+	}
+	cmd.AddCommand(subcommands...)
+	cmd.RunE = func(cmd *Command, args []string) error {
+		c := &Call{App: AppOf(cmd), Args: args, cmd: cmd}
+		if err := c.readFlags(); err != nil {
+			return err
+		}
+		err := run(c)
+		if c.writeErr != nil && (err == nil || errors.Is(err, ErrReported)) {
+			return fmt.Errorf("cannot write the result: %w", c.writeErr)
+		}
+		return err
+	}
+	return cmd
+}
+
+// Group completes a command that only groups subcommands.
+func Group(cmd *Command, subcommands ...*Command) *Command {
+	return Plain(cmd, func(*Call) error { return missingSubcommand(cmd, nil) }, subcommands...)
+}
+
+// Local completes a command that has --output and calls no server.
+func Local(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
+	cmd.Flags().StringP("output", "o", "table",
+		"`FORM` of the result: table or json; commands that call a server also read TIERCEL_OUTPUT")
+	return Plain(cmd, run, subcommands...)
+}
+
+// Client completes a command that calls a server: it adds the client's flags, and opens and closes Call.Conn. The
+// command rejects --tenant and ignores TIERCEL_TENANT.
+func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
+	addClientFlags(cmd.Flags())
+	return Local(cmd, func(c *Call) error {
+		if err := c.connect(); err != nil {
+			return err
+		}
+		defer c.Conn.Close()
+		return run(c)
+	}, subcommands...)
+}
+
+// Tenant is Client for a command that works on the files of a tenant, and so takes --tenant.
+func Tenant(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
+	Client(cmd, run, subcommands...).Flags().Lookup("tenant").Hidden = false
+	return cmd
+}
+
+// Context returns a context that the first interrupt cancels.
+func (c *Call) Context() context.Context { return c.cmd.Context() }
+
+// Flags returns the command's flags.
+func (c *Call) Flags() *pflag.FlagSet { return c.cmd.Flags() }
+
+// Changed reports whether a flag was given on the command line.
+func (c *Call) Changed(flag string) bool { return c.Flags().Changed(flag) }
+
+// Arg returns the optional first argument, or "".
+func (c *Call) Arg() string { return cmp.Or(c.Args[:min(1, len(c.Args))]...) }
+
+// Sleep waits for d. It returns the context's error if that is cancelled first.
+func Sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/messages"
+)
+
+const (
+	// completionTime is how long a shell waits for a server that does not answer.
+	completionTime = time.Second
+	// maxOffered limits the completions from a large directory.
+	maxOffered = 200
+)
+
+// offer fetches completions from a server. word is the text typed so far.
+type offer func(ctx context.Context, conn *tiercel.Client, c *Command, word string) ([]string, cobra.ShellCompDirective)
+
+// completer turns an offer into a completion function. It ignores errors; the command reports them when it runs.
+func completer(what offer) cobra.CompletionFunc {
+	return func(c *Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
+		ctx, cancel := context.WithTimeout(c.Context(), completionTime)
+		defer cancel()
+		call := &Call{App: AppOf(c), Quiet: true, Jobs: 1, cmd: c}
+		if call.connect() != nil {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		defer call.Conn.Close()
+		out, directive := what(ctx, call.Conn, c, word)
+		return out, directive | cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// workerNames offers the workers that have not left.
+func workerNames(
+	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
+	list, err := conn.Workers(ctx)
+	if err != nil {
+		return nil, 0
+	}
+	for _, w := range list.Workers {
+		if w.State != messages.StateName(messages.WorkerState_LEFT) {
+			out = append(out, cobra.CompletionWithDesc(cmp.Or(w.Name, w.WorkerID),
+				w.Role+", "+w.State+", "+w.Address))
+		}
+	}
+	return out, 0
+}
+
+func tenantNames(
+	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
+	page, err := conn.Quotas(ctx, "", "")
+	if err != nil {
+		return nil, 0
+	}
+	for _, q := range page.Quotas {
+		out = append(out,
+			cobra.CompletionWithDesc(q.Tenant, Count(q.Files, "file")+", "+Bytes(q.UsedBytes)))
+	}
+	return out, 0
+}
+
+// jobIDs offers the jobs whose state suits the command.
+func jobIDs(
+	ctx context.Context, conn *tiercel.Client, c *Command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
+	list, err := conn.Jobs(ctx, "", "")
+	if err != nil {
+		return nil, 0
+	}
+	states := map[string][]string{"pause": {"running"}, "resume": {"paused"}, "cancel": {"running", "paused"}}[c.Name()]
+	for _, j := range list.Jobs {
+		if states == nil || slices.Contains(states, j.State) {
+			out = append(out, cobra.CompletionWithDesc(j.JobID,
+				strings.TrimSpace(j.Kind+" "+cmp.Or(j.SubjectName, j.Subject))+", "+j.State))
+		}
+	}
+	return out, 0
+}
+
+func linkNames(
+	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
+) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := conn.Links(ctx) // without an answer nothing is offered
+	for _, l := range list.Links {
+		out = append(out, cobra.CompletionWithDesc(l.Name, l.Role+", "+l.State))
+	}
+	return out, 0
+}
+
+// remotePaths offers the files and directories that complete word, one level at a time.
+func remotePaths(
+	ctx context.Context, conn *tiercel.Client, _ *Command, word string,
+) (out []string, directive cobra.ShellCompDirective) {
+	if word == "" {
+		word = "/"
+	}
+	if !strings.HasPrefix(word, "/") {
+		return nil, 0
+	}
+	for e, err := range conn.List(ctx, word, "/") {
+		if err != nil || len(out) == maxOffered {
+			break
+		}
+		if e.Prefix != "" {
+			out, directive = append(out, e.Prefix), cobra.ShellCompDirectiveNoSpace
+		} else {
+			out = append(out, cobra.CompletionWithDesc(e.File.Path, Bytes(e.File.SizeBytes)))
+		}
+	}
+	if len(out) > 1 {
+		directive = 0 // the shell adds a space only after a unique match
+	}
+	return out, directive
+}

@@ -1,0 +1,162 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tiercel/cluster/license"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// completeValues sets the help of the completion command, and registers completions for flags and arguments: fixed
+// words, and names from the server.
+func completeValues(root *Command) {
+	root.InitDefaultCompletionCmd()
+	if completion, _, err := root.Find([]string{"completion"}); err == nil && completion != root {
+		completion.Args = cobra.ArbitraryArgs
+		completion.RunE = func(c *Command, args []string) error {
+			if len(args) > 0 {
+				return Usagef("there is no completion for %q; there is one for %s", args[0],
+					strings.Join(subcommandsOf(c), ", "))
+			}
+			return &UsageError{Err: errors.New("a shell is missing"), Hint: c.UsageString()}
+		}
+		completion.Example = `  source <(tiercel completion bash)                                  # in this shell
+  tiercel completion zsh > "${fpath[1]}/_tiercel"                    # permanently
+  tiercel completion fish > ~/.config/fish/completions/tiercel.fish`
+		for _, shell := range completion.Commands() {
+			shell.Example = "  tiercel completion " + shell.Name() + " > tiercel." + shell.Name()
+		}
+	}
+	words := map[string][]string{
+		"output": {"table", "json"}, "tier": {"1", "2", "3"}, "disk-type": {"auto", "nvme", "ssd", "hdd"},
+		"discovery": {"static", "etcd", "consul"}, "log-level": {"debug", "info", "warn", "error"},
+		"log-format": {"text", "json"},
+		"kind":       WordsOf(messages.JobKind_name),
+		"outcome": {"done", "unauthenticated", "permission_denied", "not_found", "license_denied",
+			"invalid_argument", "conflict"},
+		"state": WordsOf(messages.JobState_name),
+		"role":  {string(model.RoleReadOnly), string(model.RoleReadWrite), string(model.RoleAdmin)},
+		"disk":  {"any", "nvme", "ssd", "hdd", "default"},
+	}
+	for _, level := range license.Levels {
+		words["level"] = append(words["level"], string(level))
+	}
+	words["license-level"] = words["level"]
+
+	walkCommands(root, func(c *Command) {
+		for flag, values := range words {
+			if c.Flags().Lookup(flag) != nil {
+				// An error means that the flag already has a more specific completion.
+				_ = c.RegisterFlagCompletionFunc(flag,
+					cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
+			}
+		}
+		if c.Flags().Lookup("server") != nil { // only client commands can ask a server
+			_ = c.RegisterFlagCompletionFunc("tenant", completer(tenantNames))
+			if c.Flags().Lookup("from") != nil {
+				_ = c.RegisterFlagCompletionFunc("from", completer(workerNames))
+			}
+		}
+		if complete := completeArguments(c); c.ValidArgsFunction == nil && complete != nil {
+			c.ValidArgsFunction = complete
+		}
+	})
+}
+
+// completeArguments chooses a command's completion by the argument names in its usage line.
+func completeArguments(c *Command) cobra.CompletionFunc {
+	names := strings.TrimPrefix(c.Use, c.Name())
+	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
+	case "WORKER":
+		return first1(completer(workerNames))
+	case "TENANT":
+		return first1(completer(tenantNames))
+	case "LINK":
+		return first1(completer(linkNames))
+	case "ID":
+		return first1(completer(jobIDs))
+	case "TIER":
+		if strings.HasPrefix(more, "PATH") {
+			return firstThen(completeTiers, completer(remotePaths))
+		}
+		return completeTiers
+	case "PATH", "PREFIX":
+		if strings.HasSuffix(names, "…") {
+			return completer(remotePaths)
+		}
+		return first1(completer(remotePaths))
+	case "FROM":
+		return firstThen(completer(remotePaths), first1(completer(remotePaths)))
+	case "SRC":
+		return firstThen(completer(remotePaths), localFiles)
+	case "SRC…":
+		return firstThen(localFiles, orLocal(completer(remotePaths)))
+
+	}
+	return nil
+}
+
+// completeTiers offers the tiers for the first argument, and no local files after it.
+func completeTiers(_ *Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return []string{"1\tcritical", "2\timportant", "3\trebuildable"}, cobra.ShellCompDirectiveNoFileComp
+}
+
+// firstThen completes the first argument in one way, and what follows in another.
+func firstThen(first, then cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(c *Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return first(c, args, word)
+		}
+		return then(c, args[1:], word)
+	}
+}
+
+// first1 completes one argument, and offers nothing after it.
+func first1(only cobra.CompletionFunc) cobra.CompletionFunc {
+	return firstThen(only, cobra.NoFileCompletions)
+}
+
+// localFiles lets the shell complete local file names.
+func localFiles(*Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return nil, cobra.ShellCompDirectiveDefault
+}
+
+// orLocal falls back to local file names if remote offers nothing.
+func orLocal(remote cobra.CompletionFunc) cobra.CompletionFunc {
+	return func(c *Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		out, directive := remote(c, args, word)
+		if len(out) == 0 {
+			directive = cobra.ShellCompDirectiveDefault
+		}
+		return out, directive
+	}
+}
+
+// walkCommands visits c and all its subcommands, recursively.
+func walkCommands(c *Command, visit func(*Command)) {
+	visit(c)
+	for _, below := range c.Commands() {
+		walkCommands(below, visit)
+	}
+}
+
+// CompleteFlag offers fixed words as the values of a flag.
+func CompleteFlag(cmd *Command, flag string, words ...string) {
+	// It fails only for a flag that does not exist.
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
+}
+
+// WordsOf lists the values of an enum of messages as they are written in a flag.
+func WordsOf(names map[int32]string) (words []string) {
+	for i := int32(1); names[i] != ""; i++ {
+		words = append(words, strings.ToLower(names[i]))
+	}
+	return words
+}

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"github.com/spf13/pflag"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/config"
+)
+
+// MaxJobs bounds parallel transfers: each has a connection and a buffer.
+const MaxJobs = 1024
+
+// addClientFlags adds the flags of every command that calls a server.
+func addClientFlags(flags *pflag.FlagSet) {
+	flags.String("server", "http://127.0.0.1:8880",
+		"`URL` of a node, or a comma-separated list of nodes to fail over between; also TIERCEL_SERVER")
+	flags.String("tenant", "", "`TENANT` whose files to use (default: the server's); also TIERCEL_TENANT")
+	flags.Lookup("tenant").Hidden = true // see Tenant
+	flags.String("token", "", "bearer `TOKEN` for the server; prefer TIERCEL_TOKEN, which other local users cannot see")
+	flags.String("tls-ca", "",
+		"`FILE` with the CA of the server's certificate, PEM (default: the system's); also TIERCEL_TLS_CA")
+	flags.String("tls-cert", "",
+		"`FILE` with a client certificate, for servers that require one, PEM; also TIERCEL_TLS_CERT")
+	flags.String("tls-key", "", "`FILE` with the key of --tls-cert, PEM; also TIERCEL_TLS_KEY")
+	flags.Duration("timeout", tiercel.DefaultTimeout,
+		"give up on a file or call after this `DURATION` without progress, retries included")
+	flags.Bool("allow-stale", false, "read from a node that has no master, with a warning; its data may be out of date")
+	flags.BoolP("quiet", "q", false, "suppress progress and notes")
+}
+
+// AddJobs adds --jobs to a command that works in parallel.
+func AddJobs(flags *pflag.FlagSet) {
+	flags.IntP("jobs", "j", 16, "how many files at a time, `N` from 1 to 1024")
+}
+
+// readFlags reads and validates --output, --quiet and --jobs, if the command has them.
+func (c *Call) readFlags() (err error) {
+	output := c.setting("output")
+	if c.Flags().Lookup("output") != nil && output != "table" && output != "json" {
+		return Usagef("--output %q is neither table nor json", output)
+	}
+	c.JSON = output == "json"
+	c.Quiet, _ = c.Flags().GetBool("quiet")
+	if jobs, absent := c.Flags().GetInt("jobs"); absent == nil {
+		c.Jobs, err = jobs, Between("jobs", jobs, 1, MaxJobs)
+	}
+	return err
+}
+
+// setting returns the value of a flag, or "" if there is no such flag. In a command that calls a server, TIERCEL_<FLAG>
+// replaces the default.
+func (c *Call) setting(flag string) string {
+	f, env := c.Flags().Lookup(flag), c.variable(config.EnvName(flag))
+	switch {
+	case f == nil:
+		return ""
+	case env != "" && !f.Changed && c.Flags().Lookup("server") != nil:
+		return env
+	}
+	return f.Value.String()
+}
+
+// Between returns a usage error unless least <= value <= most.
+func Between(flag string, value, least, most int) error {
+	if value < least || value > most {
+		return Usagef("--%s %d is not between %d and %d", flag, value, least, most)
+	}
+	return nil
+}
+
+// ParseTier parses the value of --tier. An empty text leaves the tier unset.
+func ParseTier(text string) (model.Tier, error) {
+	if text == "" {
+		return model.TierUnset, nil
+	}
+	if tier, ok := model.ParseTier(text); ok {
+		return tier, nil
+	}
+	return 0, Usagef("--tier %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)
+}

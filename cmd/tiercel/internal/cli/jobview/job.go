@@ -1,0 +1,214 @@
+package jobview
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+// Job formats an entry of /cluster/jobs.
+type Job api.Job
+
+// JobsOf converts the jobs of a response.
+func JobsOf(list []api.Job) []Job {
+	out := make([]Job, len(list))
+	for i := range list {
+		out[i] = Job(list[i])
+	}
+	return out
+}
+
+// isRunning reports whether the job is running.
+func (j *Job) isRunning() bool { return !j.Ended() && j.State != "paused" }
+
+// Ended reports whether the job is done, cancelled or failed.
+func (j *Job) Ended() bool { return j.State == "done" || j.State == "cancelled" || j.State == "failed" }
+
+// worker returns the name of the job's worker, or "".
+func (j *Job) worker() string { return cmp.Or(j.SubjectName, j.Subject) }
+
+// About is the job in a few words: "drain 9 of n-1".
+func (j *Job) About() string {
+	out := j.Kind + " " + j.JobID
+	if j.Tier != 0 {
+		out += fmt.Sprintf(" of tier %d", j.Tier)
+	}
+	if j.Subject != "" {
+		out += " of " + j.worker()
+	}
+	return out
+}
+
+// line is the job's progress for a person: "drain 9 of n-1: running, 33.3 %, …".
+func (j *Job) line() string {
+	out := j.About() + ": " + j.State + ", " + j.amount()
+	if j.BytesPerSecond > 0 && j.isRunning() {
+		out += ", " + cli.Bytes(j.BytesPerSecond) + "/s"
+	}
+	if j.EtaSeconds != nil && j.isRunning() {
+		out += ", " + cli.Seconds(*j.EtaSeconds) + " left"
+	}
+	if len(j.Blockers) > 0 && !j.Ended() {
+		out += "; waits: " + strings.Join(j.Blockers, ", ")
+	}
+	return out
+}
+
+func (j *Job) amount() string {
+	p := &j.Progress
+	switch {
+	case p.TotalBytes > 0:
+		return fmt.Sprintf("%.1f %%, %s of %s", p.Percent, cli.Bytes(p.DoneBytes),
+			cli.Bytes(p.TotalBytes))
+	case p.TotalItems > 0:
+		return fmt.Sprintf("%.1f %%, %d of %d items", p.Percent, p.DoneItems, p.TotalItems)
+	case j.State == "done":
+		return "nothing was left to do"
+	}
+	return "not planned yet"
+}
+
+// PrintJobs prints a table of jobs.
+func PrintJobs(out io.Writer, jobs []Job) error {
+	t := cli.NewTable(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE")
+	for _, j := range jobs {
+		of, speed, left := j.worker(), "", ""
+		if j.Tier != 0 {
+			of = fmt.Sprintf("tier %d", j.Tier)
+		}
+		if j.isRunning() {
+			speed, left = cli.Bytes(j.BytesPerSecond)+"/s", "unknown"
+			if j.EtaSeconds != nil {
+				left = cli.Seconds(*j.EtaSeconds)
+			}
+		}
+		fmt.Fprintf(t,
+			"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", j.JobID, j.Kind, j.State, of, j.amount(), speed, left, j.Cause)
+	}
+	return t.Flush()
+}
+
+// Print shows one job with all that is known of it.
+func (j *Job) Print(out io.Writer) error {
+	if err := PrintJobs(out, []Job{*j}); err != nil {
+		return err
+	}
+	waits := "waits: "
+	if j.Ended() {
+		waits = "left: "
+	}
+	for _, b := range j.Blockers {
+		fmt.Fprintln(out, waits+b)
+	}
+	for _, q := range j.Quarantined {
+		fmt.Fprintf(out, "set aside: volume %d: %s\n", q.VolumeID, q.Reason)
+	}
+	if next := j.next(); next != "" {
+		fmt.Fprintln(out, next)
+	}
+	if len(j.Moves) == 0 {
+		return nil
+	}
+	fmt.Fprintln(out)
+	return printMoves(out, j.Moves)
+}
+
+// next returns a hint at the usual next step after a finished job, or "".
+func (j *Job) next() string {
+	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %[1]s' takes it out of the cluster, "+
+		"'tiercel drain %[1]s --cancel' gives it new content again", j.worker())
+}
+
+func printMoves(out io.Writer, moves []api.Move) error {
+	t := cli.NewTable(out, "VOLUME\tFROM\tTO\tSIZE\tWHY")
+	for _, m := range moves {
+		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, cmp.Or(m.FromName, m.From, "-"), cmp.Or(m.ToName, m.To, "-"),
+			cli.Bytes(m.Bytes), m.Why)
+	}
+	return t.Flush()
+}
+
+// plan formats the result of a dry run.
+type plan api.Plan
+
+func (p *plan) print(out io.Writer) error {
+	defer cli.PrintWarnings(out, p.Warnings)
+	if len(p.Plan) > 0 {
+		if err := printMoves(out, p.Plan); err != nil {
+			return err
+		}
+	}
+	if more := p.PlanItems - int64(len(p.Plan)); more > 0 {
+		fmt.Fprintf(out, "and %d more\n", more)
+	}
+	for _, b := range p.Blockers {
+		fmt.Fprintln(out, "in the way: "+b)
+	}
+	if p.PlanItems == 0 {
+		_, err := fmt.Fprintln(out, "nothing would move")
+		return err
+	}
+	took := ""
+	if p.EstimateSeconds != nil {
+		took = ", in about " + cli.Seconds(*p.EstimateSeconds)
+	}
+	_, err := fmt.Fprintf(out, "%s planned, %s%s\n", cli.Count(p.PlanItems, "volume move"),
+		cli.Bytes(p.PlanBytes), took)
+	return err
+}
+
+// Started prints the answer of a request that starts a job, and watches that if asked to.
+func Started(c *cli.Call, w *Watch, answer tiercel.Started, err error) error {
+	j := (*Job)(answer.Job)
+	switch {
+	case err == nil && j != nil && w.On:
+		if !c.JSON {
+			cli.PrintWarnings(c, j.Warnings)
+		}
+		return Follow(c, w, j.JobID)
+	case err != nil || c.JSON:
+		return c.OrJSON(err)
+	case j != nil:
+		fmt.Fprintf(c, "%s\n'tiercel jobs %s --watch' shows its progress\n", j.line(), j.JobID)
+		cli.PrintWarnings(c, j.Warnings)
+		return nil
+	}
+	return (*plan)(answer.Plan).print(c)
+}
+
+// Leaves describes the work that a job could not do, or returns "".
+func (j *Job) Leaves() string {
+	switch {
+	case j.State == "cancelled":
+		return ""
+	case j.State == "failed":
+		return "it has failed: " + strings.Join(j.Blockers, "; ")
+	case len(j.Quarantined) > 0:
+		return cli.Count(len(j.Quarantined), "item") + " could not be done"
+	case j.State == "done" && len(j.Blockers) > 0:
+		return "it has ended, and leaves: " + strings.Join(j.Blockers, "; ")
+	}
+	return ""
+}
+
+// outcome returns an error if a watched job was cancelled or left work undone.
+func (j *Job) outcome() error {
+	switch {
+	case j.State == "cancelled":
+		return model.Errorf(model.CodeConflict, j.About(), "it was cancelled: %s", j.Cause)
+	case len(j.Quarantined) > 0:
+		return model.Errorf(model.CodeUnavailable, j.About(), "%s; 'tiercel jobs %s' says why", j.Leaves(), j.JobID)
+	case j.Leaves() != "":
+		return model.Errorf(model.CodeUnavailable, j.About(), "%s", j.Leaves())
+	}
+	return nil
+}

@@ -1,0 +1,165 @@
+package jobview
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/pflag"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cmd/tiercel/internal/cli"
+)
+
+// Watch holds the flags of a command that can follow jobs to their end.
+type Watch struct {
+	On    bool
+	every time.Duration
+}
+
+// AddTo adds --watch and --every.
+func (w *Watch) AddTo(flags *pflag.FlagSet) {
+	flags.BoolVarP(&w.On, "watch", "w", false, "follow until it ends: a bar on a terminal, otherwise a line per change")
+	flags.DurationVar(&w.every, "every", time.Second, "with --watch: the polling interval")
+}
+
+// Check validates the flags.
+func (w *Watch) Check() error {
+	if w.every < 10*time.Millisecond {
+		return cli.Usagef("--every %s is too short", w.every)
+	}
+	return nil
+}
+
+// Follow follows a job until it ends, or all active jobs if id is empty. If there are none, it waits for the next
+// one. The error says what was not done.
+func Follow(c *cli.Call, w *Watch, id string) error {
+	err := followJobs(c, w, id)
+	if err != nil && c.Context().Err() != nil {
+		return errors.New("watch: interrupted; the server continues the operation")
+	}
+	return err
+}
+
+func followJobs(c *cli.Call, w *Watch, id string) error {
+	shown := newWatchView(c)
+	defer shown.finish()
+	var old []Job // ended before the watch began
+	for first := true; ; first = false {
+		jobs, err := readJobs(c, c.Conn, id)
+		if err != nil {
+			return err
+		}
+		var open, ended []Job
+		for _, j := range jobs {
+			switch {
+			case !j.Ended():
+				open = append(open, j)
+			case first && id == "":
+				old = append(old, j)
+				continue
+			case slices.ContainsFunc(old, func(o Job) bool { return o.JobID == j.JobID }):
+				continue
+			default:
+				ended = append(ended, j)
+			}
+			if err := shown.job(&j); err != nil {
+				return err
+			}
+		}
+		if len(open)+len(ended) == 0 && first {
+			c.Note("no job is running; waiting for the next one (Ctrl-C to stop). " +
+				"'tiercel jobs --all' lists finished jobs")
+		}
+		if len(open) == 0 && len(shown.lastPrinted) > 0 {
+			shown.finish()
+			for i := range ended {
+				if err := ended[i].outcome(); err != nil {
+					return err
+				}
+				if next := ended[i].next(); next != "" && !c.JSON {
+					fmt.Fprintln(c, next)
+				}
+			}
+			return nil
+		}
+		shown.draw(open)
+		select {
+		case <-time.After(w.every):
+		case <-c.Context().Done():
+			return c.Context().Err()
+		}
+	}
+}
+
+// readJobs fetches one job, or all if id is empty.
+func readJobs(c *cli.Call, conn *tiercel.Client, id string) ([]Job, error) {
+	if id != "" {
+		one, err := conn.Job(c.Context(), id)
+		return []Job{Job(one)}, err
+	}
+	list, err := conn.Jobs(c.Context(), "", "")
+	return JobsOf(list.Jobs), err
+}
+
+// watchView shows the progress of jobs: as a bar on a terminal, otherwise as lines.
+type watchView struct {
+	c           *cli.Call
+	bar         *progressbar.ProgressBar // nil: lines
+	lastPrinted map[string]string        // by job
+}
+
+func newWatchView(c *cli.Call) *watchView {
+	v := &watchView{c: c, lastPrinted: map[string]string{}}
+	if !c.Quiet && !v.c.JSON && cli.IsTerminal(c.Stderr) {
+		v.bar = cli.NewProgressBar(c.Stderr, 1)
+	}
+	return v
+}
+
+// job prints a line for each change of a job. With a progress bar, it prints only the final one.
+func (v *watchView) job(j *Job) error {
+	if v.bar != nil && !j.Ended() {
+		return nil
+	}
+	line := j.line()
+	if v.lastPrinted[j.JobID] == line {
+		return nil
+	}
+	v.lastPrinted[j.JobID] = line
+	if v.c.JSON {
+		return v.c.PrintJSON(j)
+	}
+	if v.bar != nil {
+		_ = v.bar.Clear()
+	}
+	_, err := fmt.Fprintln(v.c, line)
+	return err
+}
+
+// draw shows the sum of the jobs in one bar.
+func (v *watchView) draw(jobs []Job) {
+	if v.bar == nil || len(jobs) == 0 {
+		return
+	}
+	what := cli.Count(len(jobs), "job")
+	if len(jobs) == 1 {
+		what = jobs[0].About() + " " + jobs[0].State
+	}
+	var done, total int64
+	for i := range jobs {
+		done, total = done+jobs[i].Progress.DoneBytes, total+jobs[i].Progress.TotalBytes
+	}
+	v.bar.Describe(what)
+	v.bar.ChangeMax64(max(total, done) + 1) // never full before finish: a full bar ends itself
+	_ = v.bar.Set64(done)
+}
+
+func (v *watchView) finish() {
+	if v.bar != nil {
+		_ = v.bar.Clear()
+		v.bar = nil
+	}
+}

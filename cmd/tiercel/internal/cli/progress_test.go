@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"bytes"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestBar_ShowsHowFarATransferIs(t *testing.T) {
+	var out lockedBuffer
+	b := newBar(&out, "storing")
+	b.Found(2, 4<<20)
+	b.Moved(1 << 20)
+	b.Done()
+	require.Eventually(t, func() bool {
+		return strings.Contains(out.String(), "storing 1/2 files")
+	}, time.Minute, time.Millisecond)
+	b.Moved(-1 << 20) // an attempt that failed
+	b.finish()
+	assert.Contains(t, out.String(), "1.0/4.0 MiB")
+}
+
+// lockedBuffer is a buffer that a bar may write to while a test reads.
+type lockedBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *lockedBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *lockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}

@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"tiercel/cmd/tiercel/internal/config"
+)
+
+// elsewhere maps the commands of other tools to ours. ARGS stands for the given arguments.
+var elsewhere = map[string]string{
+	"upload": "put ARGS", "store": "put ARGS", "push": "put ARGS", "add": "put ARGS", "write": "put ARGS",
+	"sync":     "put ARGS",
+	"download": "get ARGS", "fetch": "get ARGS", "pull": "get ARGS", "cat": "get ARGS -", "read": "get ARGS -",
+	"show":   "get ARGS -",
+	"delete": "rm ARGS", "del": "rm ARGS", "remove": "rm ARGS", "unlink": "rm ARGS", "erase": "rm ARGS",
+	"list": "ls ARGS", "dir": "ls ARGS", "find": "ls -r ARGS", "tree": "ls -r ARGS", "stat": "ls -l ARGS",
+	"head":     "ls -l ARGS",
+	"versions": "versioning ls ARGS", "history": "versioning ls ARGS", "undelete": "rollback ARGS",
+	"revert": "rollback ARGS", "expire": "lifecycle", "ttl": "lifecycle",
+	"move": "mv ARGS", "rename": "mv ARGS", "copy": "cp ARGS",
+	"info": "status", "health": "status", "ping": "status", "df": "status", "du": "status", "cluster": "status",
+	"nodes": "workers", "node": "workers", "members": "workers", "peers": "workers", "servers": "workers",
+	"start": "server ARGS", "run": "server ARGS", "serve": "server ARGS", "daemon": "server ARGS",
+	"tasks": "jobs", "repair": "jobs", "heal": "jobs", "verify": "scrub", "check": "scrub", "settings": "config",
+	"tenants": "quota",
+	"users":   "token", "login": "token", "promote": "master promote ARGS", "failover": "master promote ARGS",
+	"why": "explain ARGS", "where": "explain ARGS",
+	"mirror": "link", "replicate": "link",
+	"decommission": "drain ARGS", "balance": "rebalance", "snapshot": "backup ARGS", "export": "backup ARGS",
+	"import": "restore ARGS",
+}
+
+// unknownCommand is the root command's Args function. It reports an unknown command with a suggestion.
+func unknownCommand(c *Command, args []string) error {
+	if len(args) == 0 {
+		return nil
+	}
+	word := args[0]
+	if word == "mkdir" {
+		return errors.New(
+			"unknown command \"mkdir\": a directory exists only while it holds files, and 'tiercel put' makes it")
+	}
+	if line, known := elsewhere[strings.ToLower(word)]; known {
+		line = strings.Join(strings.Fields(strings.Replace(line, "ARGS", strings.Join(args[1:], " "), 1)), " ")
+		subcommand, _, _ := strings.Cut(line, " ")
+		return &UsageError{
+			Err:  fmt.Errorf("unknown command %q; did you mean %s?", word, subcommand),
+			Hint: fmt.Sprintf("Try 'tiercel %s', and see 'tiercel %s --help'.", line, subcommand),
+		}
+	}
+	return fmt.Errorf("unknown command %q; %s", word, Suggest(word, subcommandsOf(c)))
+}
+
+// explainValue explains a missing or invalid flag value. It returns nil for other errors.
+func explainValue(err error) error {
+	var missing *pflag.ValueRequiredError
+	if errors.As(err, &missing) {
+		return fmt.Errorf("--%s needs a value: --%[1]s %s", missing.GetFlag().Name, valueOf(missing.GetFlag()))
+	}
+	var wrong *pflag.InvalidValueError
+	if !errors.As(err, &wrong) {
+		return nil
+	}
+	flag, value := wrong.GetFlag(), wrong.GetValue()
+	switch kind := flag.Value.Type(); {
+	case kind == "duration":
+		example := "30s, 5m or 2h"
+		if _, err := time.ParseDuration(value + "s"); err == nil {
+			example = value + "s or " + value + "m"
+		}
+		return fmt.Errorf("--%s %q is not a duration; write for example %s", flag.Name, value, example)
+	case kind == "bool":
+		return fmt.Errorf("--%s %q is neither true nor false", flag.Name, value)
+	case slices.Contains([]string{"int", "int64", "uint", "uint64", "uint32", "float64"}, kind):
+		return fmt.Errorf("--%s %q is not a number in the allowed range", flag.Name, value)
+	}
+	return fmt.Errorf("--%s %q cannot be read as %s", flag.Name, value, valueOf(flag))
+}
+
+// valueOf is the name that help has for the value of a flag.
+func valueOf(flag *pflag.Flag) string {
+	name, _ := pflag.UnquoteUsage(flag)
+	if name == "" || name == "string" {
+		return "VALUE"
+	}
+	return name
+}
+
+// ExplainFlag adds to pflag's complaint the flag that was probably meant.
+func ExplainFlag(c *Command, err error) error {
+	if better := explainValue(err); better != nil {
+		return better
+	}
+	var unknown *pflag.NotExistError
+	if errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" &&
+		unknown.GetSpecifiedShortnames() != "" {
+		negative := fmt.Sprintf("%q is negative", "-"+unknown.GetSpecifiedShortnames())
+		if c.CommandPath() == "tiercel quota set" {
+			return errors.New(negative + "; 'tiercel quota remove TENANT' takes a limit away")
+		}
+		return errors.New(negative + ", and no flag")
+	}
+	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
+		return err
+	}
+	var known []string
+	c.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
+	if near := config.Nearest(unknown.GetSpecifiedName(), known); near != "" {
+		return fmt.Errorf("%w; did you mean --%s?", err, near)
+	}
+	return err
+}

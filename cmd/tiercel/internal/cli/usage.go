@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"tiercel/cmd/tiercel/internal/config"
+)
+
+// Prepare completes the root command, which must have all its subcommands: streams, usage errors, shell completion and
+// help topics. Run calls it.
+func (a *App) Prepare(root *Command) *Command {
+	root.SetIn(a.Stdin)
+	root.SetOut(a.Stdout)
+	root.SetErr(a.Stderr)
+	root.Args, root.RunE = unknownCommand, missingSubcommand
+	// Report an unknown command instead of its unknown flags.
+	root.FParseErrWhitelist = cobra.FParseErrWhitelist{UnknownFlags: true}
+	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SetFlagErrorFunc(ExplainFlag)
+	completeValues(root)
+	checkTopics(root)
+	return root
+}
+
+// flagsInUse matches the flags of a usage line, such as "--out FILE" and "[--yes]".
+var flagsInUse = regexp.MustCompile(`[\[(]--[^\])]*[\])]|--\S+ \S+`)
+
+// checkArguments checks the number of arguments against the usage line, in which [NAME] is optional and NAME… may be
+// repeated.
+func checkArguments(c *Command, args []string) error {
+	names := strings.Fields(flagsInUse.ReplaceAllString(c.Use, ""))[1:]
+	repeats := strings.Contains(strings.Join(names, ""), "…")
+	usage := c.Parent().CommandPath() + " " + c.Use
+	switch {
+	case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
+		return fmt.Errorf("missing argument %s; usage: %s", strings.TrimSuffix(names[len(args)], "…"), usage)
+	case len(args) <= len(names) || repeats:
+		return nil
+	case c.HasAvailableSubCommands() && (len(names) == 0 || nearestSubcommand(c, args[0]) != ""):
+		return noSubcommand(c, args[0])
+	}
+	return fmt.Errorf("unexpected argument %q; usage: %s", args[len(names)], usage)
+}
+
+// noSubcommand returns the error for a word that is not a subcommand of c.
+func noSubcommand(c *Command, word string) error {
+	return fmt.Errorf("unknown command %q for %q; %s", word, c.CommandPath(), Suggest(word, subcommandsOf(c)))
+}
+
+// Suggest returns a hint for an unknown word: the most similar choice, or else all choices.
+func Suggest(word string, choices []string) string {
+	if near := config.Nearest(word, choices); near != "" {
+		return "did you mean " + near + "?"
+	} else if len(choices) == 0 {
+		return "it has no subcommands"
+	}
+	return "choose from " + strings.Join(choices, ", ")
+}
+
+// checkTopics makes help for an unknown command a usage error.
+func checkTopics(root *Command) {
+	root.InitDefaultHelpCmd()
+	for _, help := range root.Commands() {
+		if help.Name() != "help" {
+			continue
+		}
+		help.Run = nil
+		help.RunE = func(_ *Command, args []string) error {
+			topic, rest, err := root.Find(args)
+			if err != nil || topic == nil {
+				topic, rest = root, args
+			}
+			if len(rest) == 0 {
+				return topic.Help()
+			}
+			hint := fmt.Sprintf("See '%s --help'.", topic.CommandPath())
+			return &UsageError{Err: noSubcommand(topic, rest[0]), Hint: hint}
+		}
+	}
+}
+
+// nearestSubcommand returns the subcommand of c that is most similar to word, or "".
+func nearestSubcommand(c *Command, word string) string { return config.Nearest(word, subcommandsOf(c)) }
+
+func subcommandsOf(c *Command) (names []string) {
+	for _, below := range c.Commands() {
+		if below.IsAvailableCommand() {
+			names = append(names, below.Name())
+		}
+	}
+	return names
+}

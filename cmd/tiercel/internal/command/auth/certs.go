@@ -1,0 +1,122 @@
+package auth
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/certs"
+	"tiercel/cmd/tiercel/internal/cli"
+)
+
+const defaultCertsDir = "./tiercel-certs"
+
+func certsCommand() *cli.Command {
+	return cli.Group(&cli.Command{
+		Use:   "certs",
+		Short: "Create the TLS certificates for a cluster's nodes and clients",
+		Long: `Creates a certificate authority (CA) for one cluster and a certificate for each of
+its nodes. Keep ca.key only on the machine that issues certificates. A node gets
+ca.crt and its own two files; clients get ca.crt.
+
+Nodes accept each other only with a certificate that this authority has signed and marked as
+a node's. A certificate from another tool needs the alternative name
+URI:` + certs.NodeURI + ` and both extended key usages, server and client.`,
+		Example: `  tiercel certs init-ca
+  tiercel certs node node-1 --names node-1.example,10.0.0.11
+  tiercel server --tls-ca tiercel-certs/ca.crt --tls-cert tiercel-certs/node-1.crt --tls-key tiercel-certs/node-1.key
+  tiercel status --server https://node-1.example:8880 --tls-ca tiercel-certs/ca.crt`,
+	}, initCACommand(), nodeCertCommand(), clientCertCommand())
+}
+
+func initCACommand() *cli.Command {
+	var dir string
+	cmd := cli.Local(&cli.Command{
+		Use:   "init-ca",
+		Short: "Create the CA of a cluster: ca.crt and ca.key",
+		Long: `Writes the key and the certificate of a new CA in --dir, which is created if needed, and
+prints the names of the two files. Existing files are not overwritten.`,
+		Example: "  tiercel certs init-ca\n  tiercel certs init-ca --dir /secure/tiercel-certs",
+	}, func(c *cli.Call) error {
+		pair, err := certs.InitCA(dir, time.Now())
+		if err != nil {
+			return err
+		}
+		return printPair(c, pair)
+	})
+	cmd.Flags().StringVar(&dir, "dir", defaultCertsDir, "`DIR` for the files")
+	return cmd
+}
+
+func nodeCertCommand() *cli.Command {
+	var (
+		r     certs.Request
+		names string
+	)
+	cmd := cli.Local(&cli.Command{
+		Use:   "node NAME",
+		Short: "Create the certificate of a node: NAME.crt and NAME.key",
+		Long: `Creates a certificate for a node, signed by the CA in --dir. --names are the host names
+and addresses by which clients and other nodes reach it; connections by any other name fail.
+Existing files are overwritten only with --replace. A running server loads the new files
+within seconds, without a restart.`,
+		Example: `  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1
+  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1 --replace`,
+	}, func(c *cli.Call) error {
+		r.Name = c.Args[0]
+		for name := range strings.SplitSeq(names, ",") {
+			if name = strings.TrimSpace(name); name != "" {
+				r.Names = append(r.Names, name)
+			}
+		}
+		return issueCertificate(c, r)
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
+	flags.StringVar(&names, "names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
+	flags.IntVar(&r.Days, "days", certs.NodeDays,
+		fmt.Sprintf("valid for `N` days, at most %d", certs.MaxNodeDays))
+	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
+	return cmd
+}
+
+func clientCertCommand() *cli.Command {
+	r := certs.Request{Client: true}
+	cmd := cli.Local(&cli.Command{
+		Use:   "client NAME",
+		Short: "Create a certificate for clients of the API: NAME.crt and NAME.key",
+		Long: `Creates a certificate for clients of a server that runs with
+'tiercel server --tls-client-auth require'. The token still decides who the client is and
+what it may do. The certificate is not valid between nodes.`,
+		Example: `  tiercel certs client laptop
+  tiercel status --server https://node-1.example:8880 --tls-ca ca.crt --tls-cert laptop.crt --tls-key laptop.key`,
+	}, func(c *cli.Call) error {
+		r.Name = c.Args[0]
+		return issueCertificate(c, r)
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
+	flags.IntVar(&r.Days, "days", certs.NodeDays,
+		fmt.Sprintf("valid for `N` days, at most %d", certs.MaxNodeDays))
+	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
+	return cmd
+}
+
+func issueCertificate(c *cli.Call, r certs.Request) error {
+	pair, err := certs.Issue(r, time.Now())
+	if model.CodeOf(err) == model.CodeInvalidArgument {
+		return cli.Usage(errors.New(tiercel.Message(err)))
+	}
+	if err != nil {
+		return err
+	}
+	return printPair(c, pair)
+}
+
+func printPair(c *cli.Call, pair certs.Pair) error {
+	return c.Result(map[string]any{"cert": pair.Cert, "key": pair.Key}, nil,
+		"%s\n%s\n", pair.Cert, pair.Key)
+}

@@ -1,0 +1,10 @@
+package auth
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{
+		tokenCommand(), keyCommand(), certsCommand(), auditCommand(), whoamiCommand(),
+	}
+}

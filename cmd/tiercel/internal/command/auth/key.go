@@ -1,0 +1,121 @@
+package auth
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"tiercel/cluster/access"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/tokens"
+)
+
+func keyCommand() *cli.Command {
+	return cli.Group(&cli.Command{
+		Use:   "key",
+		Short: "Create and revoke the keys that S3 clients sign requests with",
+		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads, which also holds the
+tokens of the HTTP API. A key is a pair: the access key identifies the client, and the
+secret key signs its requests. The server must know the secret to check a signature, so the
+file holds it, and no other user of the machine may read the file. Give the same file to
+every node: servers reload it within seconds of a change.
+
+Roles, tenants and the cluster mean the same as for tokens ('tiercel token --help').
+Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
+		Example: `  tiercel key create --name backup --role read-write --tenant acme
+  tiercel key list
+  tiercel key revoke backup`,
+	}, createKeyCommand(), listKeysCommand(), revokeKeyCommand())
+}
+
+func createKeyCommand() *cli.Command {
+	var file string
+	var f entryFlags
+	var k access.Key
+	cmd := cli.Local(&cli.Command{
+		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
+		Short: "Create a key, add it to the file and show it",
+		Long: `Generates a random key pair, adds it to the file, which is created if needed, and prints two
+lines that set environment variables in a shell.`,
+		Example: `  tiercel key create --name backup --role read-write --tenant acme
+  tiercel key create --name ci --role read-only --cluster --expires 90d --output json`,
+	}, func(c *cli.Call) error {
+		if err := f.complete(&k.Entry, "key"); err != nil {
+			return err
+		}
+		var err error
+		if k.Access, k.Secret, err = access.NewKey(rand.Reader); err != nil {
+			return err
+		}
+		if problems := k.Check(); len(problems) > 0 {
+			return cli.Usage(errors.Join(problems...))
+		}
+		if err := tokens.AddKey(file, k); err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{
+				"name": k.Name, "role": k.Role, "tenant": k.Tenant, "cluster": k.Cluster, "file": file,
+				"access_key": k.Access, "secret_key": k.Secret,
+			})
+		}
+		c.Notef("added %s to %s", k.Name, file)
+		_, err = fmt.Fprintf(c, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
+		return err
+	})
+	addTokenFile(cmd.Flags(), &file)
+	f.addTo(cmd.Flags(), &k.Entry, "key", "read-only, read-write or admin")
+	cmd.Flags().Lookup("cluster").Usage += ": the files of the default tenant"
+	return cmd
+}
+
+// shownKey is a key as list shows it.
+type shownKey struct {
+	shownToken
+	AccessKey string `json:"access_key"`
+}
+
+func listKeysCommand() *cli.Command {
+	var file string
+	cmd := cli.Local(&cli.Command{
+		Use: "list", Short: "Show the keys in a file, without their secrets",
+		Long:    "Shows the keys by name: their access keys, roles, what they are bound to and when they expire.",
+		Example: "  tiercel key list\n  tiercel key list --file /etc/tiercel/tokens.yaml --output json",
+	}, func(c *cli.Call) error {
+		table, err := tokens.Read(file)
+		if err != nil {
+			return err
+		}
+		list, plain := []shownKey{}, []shownToken{}
+		for _, k := range table.Keys() {
+			t := showToken(&k.Entry)
+			list = append(list, shownKey{t, k.Access})
+			t.Name += " " + k.Access
+			plain = append(plain, t)
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{"keys": list})
+		}
+		return printTokens(c, plain)
+	})
+	addTokenFile(cmd.Flags(), &file)
+	return cmd
+}
+
+func revokeKeyCommand() *cli.Command {
+	var file string
+	cmd := cli.Local(&cli.Command{
+		Use: "revoke NAME", Short: "Remove a key from the file; servers that read it reject the key within seconds",
+		Long: "Removes the key of that name from the file. Each node reads its own copy: " +
+			"give the file to all of them.",
+		Example: "  tiercel key revoke backup",
+	}, func(c *cli.Call) error {
+		if err := tokens.RemoveKey(file, c.Args[0]); err != nil {
+			return err
+		}
+		return c.Result(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, nil,
+			"revoked %s in %s\n", c.Args[0], file)
+	})
+	addTokenFile(cmd.Flags(), &file)
+	return cmd
+}

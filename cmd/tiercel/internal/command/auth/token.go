@@ -1,0 +1,284 @@
+package auth
+
+import (
+	"bufio"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"tiercel/cluster/access"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/audit"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/tokens"
+)
+
+const accessList = "./tokens.yaml"
+
+func addTokenFile(flags *pflag.FlagSet, file *string) {
+	flags.StringVar(file, "file", accessList, "token `FILE`, as for 'tiercel server --auth-tokens'")
+}
+
+func tokenCommand() *cli.Command {
+	return cli.Group(&cli.Command{
+		Use:   "token",
+		Short: "Create and revoke the bearer tokens that a server requires",
+		Long: `Edits the YAML file that 'tiercel server --auth-tokens FILE' reads. The file holds
+only hashes; a token is shown once, when it is created. Give the same file to
+every node: servers reload it within seconds of a change, without a restart.
+
+A token has a role and is bound to one tenant or to the cluster:
+
+  read-only    reads files
+  read-write   writes, moves and deletes them, too
+  admin        bound to the cluster: manages it, too; bound to a tenant: as read-write
+  link         lets another cluster link files with this one (see 'tiercel link add --help')
+
+A tenant's token reaches only that tenant. A cluster token sees status, workers, jobs,
+metrics and the files of the default tenant. With the admin role it reaches every tenant.
+
+The format of the file, which allows no other fields:
+
+  tokens:
+    - name: trainer          # unique; goes into logs
+      role: read-write       # read-only, read-write, admin or link
+      tenant: acme           # or "cluster: true"
+      expires: 2027-01-31    # a day or a time, or left out
+      sha256: 5f0c…          # as 'tiercel token hash' prints it
+
+` + audit.Help,
+		Example: `  tiercel token create --name ops --role admin --cluster
+  tiercel token create --name trainer --role read-write --tenant acme --expires 90d
+  tiercel server --auth-tokens tokens.yaml
+  TIERCEL_TOKEN=tiercel_… tiercel status`,
+	}, createTokenCommand(), listTokensCommand(), revokeTokenCommand(), hashTokenCommand())
+}
+
+func createTokenCommand() *cli.Command {
+	var (
+		file string
+		e    access.Entry
+		f    entryFlags
+	)
+	cmd := cli.Local(&cli.Command{
+		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
+		Short: "Create a token, add its hash to the file and show it once",
+		Long: `Generates a random token, adds its hash to the file, which is created if needed, and prints
+the token alone to standard output. It cannot be shown again.
+
+Only an admin token bound to the cluster can manage it. An admin token bound to a tenant has
+the rights of read-write.`,
+		Example: `  tiercel token create --name ops --role admin --cluster
+  tiercel token create --name ci --role read-only --tenant acme --expires 2027-01-31
+  TIERCEL_TOKEN=$(tiercel token create --name me --role read-write --tenant acme)`,
+	}, func(c *cli.Call) error {
+		if err := f.complete(&e, "token"); err != nil {
+			return err
+		}
+		secret, err := access.NewSecret(rand.Reader)
+		if err != nil {
+			return err
+		}
+		if e.Hash, err = access.HashOf(secret); err != nil {
+			return err
+		}
+		if problems := e.Check(); len(problems) > 0 {
+			return cli.Usage(errors.Join(problems...))
+		}
+		if err := tokens.Add(file, e); err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{
+				"name": e.Name, "role": e.Role, "tenant": e.Tenant, "cluster": e.Cluster, "file": file,
+				"token": secret, "remark": e.Warning(),
+			})
+		}
+		c.Notef("added %s to %s; keep the token, it is not shown again", e.Name, file)
+		if remark := e.Warning(); remark != "" {
+			c.Notef("note: %s: %s", e.Name, remark)
+		}
+		_, err = fmt.Fprintln(c, secret)
+		return err
+	})
+	addTokenFile(cmd.Flags(), &file)
+	f.addTo(cmd.Flags(), &e, "token", "read-only, read-write, admin or link")
+	cli.CompleteFlag(cmd, "role", "read-only", "read-write", "admin", "link")
+	return cmd
+}
+
+// entryFlags are the flags that a new token and a new key share. In its methods, kind is "token" or "key".
+type entryFlags struct{ role, expires string }
+
+func (f *entryFlags) addTo(flags *pflag.FlagSet, e *access.Entry, kind, roles string) {
+	flags.StringVar(&e.Name, "name", "", "`NAME` of the "+kind+" in logs; unique in the file")
+	flags.StringVar(&f.role, "role", "", "`ROLE`: "+roles)
+	flags.StringVar(&e.Tenant, "tenant", "", "bound to this `TENANT`")
+	flags.BoolVar(&e.Cluster, "cluster", false, "bound to the cluster")
+	flags.StringVar(&f.expires, "expires", "",
+		"`WHEN` it expires: a time, a day, or how long from now such as 90d or 12h (default: never)")
+}
+
+// complete sets the role and expiry of an entry, and refuses one without a name or a scope.
+func (f *entryFlags) complete(e *access.Entry, kind string) (err error) {
+	e.Role = model.Role(f.role)
+	switch e.Expires, err = parseExpiry(f.expires, time.Now()); {
+	case err != nil:
+		return cli.Usagef("--expires: %w", err)
+	case e.Name == "":
+		return cli.Usagef("give the %s a --name, which goes into logs", kind)
+	case (e.Tenant != "") == e.Cluster:
+		return cli.Usagef("give either --tenant TENANT, to bind the %s to one tenant, or --cluster", kind)
+	}
+	return nil
+}
+
+// parseExpiry parses an expiry. An empty text means never.
+func parseExpiry(text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	at, err := tokens.ParseTime(text)
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		if n, notNumber := strconv.ParseUint(days, 10, 16); notNumber == nil {
+			at, err = now.AddDate(0, 0, int(n)), nil
+		}
+	} else if d, notDuration := time.ParseDuration(text); notDuration == nil {
+		at, err = now.Add(d), nil
+	}
+	if err != nil {
+		return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
+	}
+	if !at.After(now) {
+		return at, fmt.Errorf("%q is over already", text)
+	}
+	return at.UTC().Truncate(time.Second), nil
+}
+
+// shownToken is a token as list shows it.
+type shownToken struct {
+	Name    string     `json:"name"`
+	Role    model.Role `json:"role"`
+	Tenant  string     `json:"tenant"`
+	Cluster bool       `json:"cluster"`
+	Expires *time.Time `json:"expires"`
+	Expired bool       `json:"expired"`
+	Remark  string     `json:"remark"`
+}
+
+func showToken(e *access.Entry) shownToken {
+	t := shownToken{
+		Name: e.Name, Role: e.Role, Tenant: e.Tenant, Cluster: e.Cluster, Expired: e.Expired(time.Now()),
+		Remark: e.Warning(),
+	}
+	if !e.Expires.IsZero() {
+		t.Expires = &e.Expires
+	}
+	return t
+}
+
+func listTokensCommand() *cli.Command {
+	var file string
+	cmd := cli.Local(&cli.Command{
+		Use: "list", Short: "Check a token file and list its tokens",
+		Long: `Reads the file as a server would, reports all errors in it, and shows the
+tokens by name: their roles, what they are bound to and when they expire. It shows no
+secrets.`,
+		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
+	}, func(c *cli.Call) error {
+		table, err := tokens.Read(file)
+		if err != nil {
+			return err
+		}
+		list := []shownToken{}
+		for _, e := range table.Entries() {
+			list = append(list, showToken(&e))
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{"tokens": list})
+		}
+		return printTokens(c, list)
+	})
+	addTokenFile(cmd.Flags(), &file)
+	return cmd
+}
+
+func printTokens(c *cli.Call, list []shownToken) error {
+	w := cli.NewTable(c, "NAME\tROLE\tBOUND TO\tEXPIRES")
+	for _, t := range list {
+		bound, expires := "the cluster", "never"
+		if t.Tenant != "" {
+			bound = "tenant " + t.Tenant
+		}
+		if t.Expires != nil {
+			expires = t.Expires.UTC().Format(time.RFC3339)
+		}
+		if t.Expired {
+			expires += ", over"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, t.Role, bound, expires)
+	}
+	if err := w.Flush(); err != nil {
+		return err
+	}
+	for _, t := range list {
+		if t.Remark != "" {
+			c.Notef("note: %s: %s", t.Name, t.Remark)
+		}
+	}
+	return nil
+}
+
+func revokeTokenCommand() *cli.Command {
+	var file string
+	cmd := cli.Local(&cli.Command{
+		Use: "revoke NAME", Short: "Remove a token from the file; servers that read it reject the token within seconds",
+		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
+all of them, or the token stays valid on nodes with the old file. A node's audit log records
+the reload ('tiercel audit --action "reload tokens"') and later uses of the token
+('tiercel audit --outcome unauthenticated').`,
+		Example: "  tiercel token revoke trainer\n  tiercel token revoke trainer --file /etc/tiercel/tokens.yaml",
+	}, func(c *cli.Call) error {
+		if err := tokens.Remove(file, c.Args[0]); err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{"name": c.Args[0], "file": file, "revoked": true})
+		}
+		if _, err := fmt.Fprintf(c, "revoked %s in %s\n", c.Args[0], file); err != nil {
+			return err
+		}
+		c.Notef("note: nodes that read %s refuse it within seconds; "+
+			"give the file to those that read another copy. 'tiercel token list --file %s' shows who is left", file,
+			file)
+		return nil
+	})
+	addTokenFile(cmd.Flags(), &file)
+	return cmd
+}
+
+func hashTokenCommand() *cli.Command {
+	return cli.Plain(&cli.Command{
+		Use: "hash", Short: "Read a token from standard input and print its hash for a token file",
+		Long: `Reads one token of the form that 'tiercel token create' makes from standard input and
+prints its hash, for token files that another tool writes.`,
+		Example: "  printf %s \"$TIERCEL_TOKEN\" | tiercel token hash",
+	}, func(c *cli.Call) error {
+		text, err := bufio.NewReader(io.LimitReader(c.Stdin, 4096)).ReadString('\n')
+		if err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
+		hash, err := access.HashOf(strings.TrimSpace(text))
+		if err != nil {
+			return err
+		}
+		_, err = fmt.Fprintln(c, hash)
+		return err
+	})
+}

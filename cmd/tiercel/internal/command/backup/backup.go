@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/atomicfile"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/store/kv"
+	"tiercel/store/snapshot"
+)
+
+func backupCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "backup FILE",
+		Short: "Back up the catalog to a file",
+		Long: `Writes the whole catalog at one point in time to FILE, without blocking writes: names,
+versions, settings, and the location of each file's content. The content itself is not
+included; it stays in the volumes of the workers. The file is verified before it gets its
+name, and FILE is replaced only then.
+
+The workers keep the content of the backup for the time in the setting backup.keep_seconds,
+even if its files are deleted. After that, a restore may find content missing.
+
+'tiercel restore' creates a new cluster from the backup, which the workers of the old one
+join with their volumes; 'tiercel recover --catalog FILE' does that in a node's own
+directory. Only 'tiercel recover' also finds later changes, by reading the commit journal.`,
+		Example: `  tiercel backup /backups/catalog-2026-12-31
+  tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
+	}, func(c *cli.Call) error {
+		made, err := backup(c, c.Conn, c.Args[0])
+		if err != nil {
+			return err
+		}
+		result := map[string]any{
+			"file": c.Args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,
+			"bytes": made.Bytes, "id": nil, "restorable_until": nil,
+		}
+		pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
+			"A pin needs cluster version 5, backup.keep_seconds above 0, and fewer than 256 pinned backups."
+		if made.ID != 0 {
+			result["id"], result["restorable_until"] = made.ID, made.RestorableUntil
+			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
+				made.RestorableUntil, made.ID)
+		}
+		return c.Result(result, nil, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
+			c.Args[0], made.ClusterID, made.Index, made.Generation, cli.Bytes(made.Bytes), pin)
+	}, listBackupsCommand(), releaseBackupCommand())
+}
+
+func listBackupsCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:     "ls",
+		Aliases: []string{"list"}, // which would otherwise be taken for a FILE
+		Short:   "List the backups that are still restorable",
+		Long: `Lists the backups whose content the workers still keep. 'tiercel status' shows how much space
+they pin. To write a backup to a file named ls, give ./ls.`,
+		Example: "  tiercel backup ls",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Backups(c.Context())
+		if err != nil {
+			return err
+		}
+		if len(list.Backups) == 0 || c.JSON {
+			return c.Result(list, nil, "No backup is pinned; 'tiercel backup FILE' makes one.\n")
+		}
+		t := cli.NewTable(c, "ID\tLOG INDEX\tRESTORABLE UNTIL")
+		for _, b := range list.Backups {
+			index := "in progress"
+			if b.Index != 0 {
+				index = strconv.FormatUint(b.Index, 10)
+			}
+			fmt.Fprintf(t, "%d\t%s\t%s\n", b.ID, index, cmp.Or(cli.Text(b.RestorableUntil), "-"))
+		}
+		return t.Flush()
+	})
+}
+
+func releaseBackupCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "release ID",
+		Short: "Free the space that a backup pins",
+		Long: `Lets compaction free the content that only this backup needs. A restore from it may then find
+files unreadable, even files that have not changed. 'tiercel backup ls' shows the ids.`,
+		Example:           "  tiercel backup release 4711",
+		ValidArgsFunction: cobra.NoFileCompletions, // not the ids of jobs
+	}, func(c *cli.Call) error {
+		id, err := strconv.ParseUint(c.Args[0], 10, 64)
+		if err != nil {
+			return cli.Usagef("%q is not the id of a backup; 'tiercel backup ls' shows them", c.Args[0])
+		}
+		if err := c.Conn.ReleaseBackup(c.Context(), id); err != nil {
+			return err
+		}
+		return c.Result(map[string]uint64{"id": id}, nil, "released backup %d\n", id)
+	})
+}
+
+// backup downloads the catalog and reads it back. Only then does the file get its name.
+func backup(c *cli.Call, conn *tiercel.Client, target string) (made tiercel.Backup, err error) {
+	err = atomicfile.Write(target, func(f *os.File) (err error) {
+		if made, err = conn.Backup(c.Context(), partial{f}, func(int64) {}); err != nil {
+			return err
+		}
+		file, err := fileOf(f.Name())
+		if err != nil {
+			return err
+		}
+		meta, err := snapshot.LoadFile(file.FS, file.Name, func([]kv.Pair) error { return nil })
+		if err == nil && meta.Index != made.Index {
+			err = model.Errorf(model.CodeCorrupt, "backup", "the received backup is at log index %d, not %d",
+				meta.Index, made.Index)
+		}
+		return err
+	})
+	return made, err
+}
+
+// partial is a file that serves as a tiercel.Sink.
+type partial struct{ *os.File }
+
+// Restart implements tiercel.Sink.
+func (p partial) Restart() error {
+	if err := p.Truncate(0); err != nil {
+		return err
+	}
+	_, err := p.Seek(0, 0)
+	return err
+}

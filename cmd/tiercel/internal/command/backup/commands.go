@@ -1,0 +1,10 @@
+package backup
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{
+		backupCommand(), restoreCommand(), recoverCommand(), takeoverCommand(), fsckCommand(),
+	}
+}

@@ -1,0 +1,128 @@
+package backup
+
+import (
+	"fmt"
+	"runtime"
+
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/fsck"
+	"tiercel/cmd/tiercel/internal/transfer"
+)
+
+func fsckCommand() *cli.Command {
+	var dir string
+	var quick bool
+	cmd := cli.Local(&cli.Command{
+		Use:   "fsck --data-dir DIR",
+		Short: "Check a data directory while its node is stopped",
+		Long: `Checks a node's data directory and changes nothing in it: snapshots, log, catalog,
+volumes, and the checksum of every file's content. The node must be stopped.
+
+A lost log is reported first, with what to do. A worker that never voted, or was made by
+'tiercel recover --worker', holds no log. Its volumes are checked record by record, because
+only the voters know which files they belong to.
+
+Exit status: 0 no problems, 1 problems were found or the check failed. Orphaned bytes
+are normal: deletes and replacements leave them behind.`,
+		Example: `  tiercel fsck --data-dir /srv/tiercel
+  tiercel fsck --data-dir /srv/tiercel --quick --output json`,
+	}, func(c *cli.Call) error {
+
+		var watch fsck.Watch = transfer.Silent{}
+		stop := func() {}
+		if !quick {
+			watch, stop = c.WatchProgress("checking")
+		}
+		report, err := fsck.Check(c.Context(), dir, fsck.Options{Jobs: c.Jobs, Quick: quick, Watch: watch})
+		stop()
+		if err != nil {
+			return err
+		}
+		return reportFsck(c, report)
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the node")
+	flags.BoolVar(&quick, "quick", false, "do not read the content of files")
+	flags.IntP("jobs", "j", 2*runtime.GOMAXPROCS(0), "files to check in parallel, `N` from 1 to 1024")
+	flags.BoolP("quiet", "q", false, "print only problems, without progress")
+	return cmd
+}
+
+// reportFsck prints a report; the error is cli.ErrReported unless all is well.
+func reportFsck(c *cli.Call, r *fsck.Report) error {
+	if c.JSON {
+		if err := c.PrintJSON(r); err != nil {
+			return err
+		}
+	} else {
+		for _, p := range r.Problems {
+			fmt.Fprintln(c, p)
+		}
+		if more := r.ProblemsCounted - int64(len(r.Problems)); more > 0 {
+			fmt.Fprintf(c, "and %d more problems\n", more)
+		}
+		if !c.Quiet {
+			fsckTable(c, r)
+		}
+	}
+	if !r.Clean() {
+		return cli.ErrReported
+	}
+	return nil
+}
+
+func fsckCatalog(r *fsck.Report) string {
+	switch {
+	case !r.HoldsLog:
+		return "none: a worker that holds no log; only the voters have the list of files"
+	case !withCatalog(r):
+		return "none that can be read"
+	case r.LogLast < r.LogFirst || r.LogLast == 0:
+		return fmt.Sprintf("snapshot at %d, nothing in the log behind it, checked at %d", r.Snapshot, r.Applied)
+	}
+	return fmt.Sprintf("snapshot at %d, log %d to %d, checked at %d", r.Snapshot, r.LogFirst, r.LogLast, r.Applied)
+}
+
+// withCatalog reports whether the check could load a catalog.
+func withCatalog(r *fsck.Report) bool { return r.HoldsLog && (r.Incomplete == "" || r.Snapshot != 0) }
+
+func fsckFiles(r *fsck.Report) string {
+	switch {
+	case !withCatalog(r) && r.Quick:
+		return "not checked individually; the records of the volumes were not read (--quick)"
+	case !withCatalog(r):
+		return "not checked individually; every record of the volumes was read"
+	}
+	read := "all of it read"
+	if r.Quick {
+		read = "not read (--quick)"
+	} else if r.CheckedBytes < r.FileBytes+r.OwnBytes {
+		read = cli.Bytes(r.CheckedBytes) + " of it read"
+	}
+	return countedFiles(r.Files, r.Tenants, r.FileBytes, r.OwnFiles) + "; " + read
+}
+
+func fsckTable(c *cli.Call, r *fsck.Report) {
+	row := cli.RowPrinter(c, 9)
+	row("node", "%s of cluster %s", r.NodeID, r.ClusterID)
+	row("catalog", "%s", fsckCatalog(r))
+	orphaned := ""
+	if withCatalog(r) {
+		orphaned = cli.Bytes(r.OrphanedBytes) + " of it orphaned, "
+	}
+	row("volumes", "%d with %s, %s%s behind the last record", r.Volumes, cli.Bytes(r.VolumeBytes), orphaned,
+		cli.Bytes(r.TailBytes))
+	row("files", "%s", fsckFiles(r))
+	if r.ElsewhereFiles+r.OwnElsewhere > 0 {
+		row("elsewhere", "%s, and %d of Tiercel itself, have content on other nodes only",
+			cli.Count(r.ElsewhereFiles, "file"), r.OwnElsewhere)
+	}
+	switch {
+	case r.Incomplete != "" && r.ProblemsCounted == 0:
+		row("result", "incomplete: %s", r.Incomplete)
+	case r.ProblemsCounted > 0:
+		row("result", "%d problems: %s", r.ProblemsCounted, r.Counts())
+	default:
+		row("result", "clean")
+	}
+}

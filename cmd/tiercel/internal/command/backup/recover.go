@@ -1,0 +1,184 @@
+package backup
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"tiercel/actors/recovery"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/atomicfile"
+	"tiercel/cmd/tiercel/internal/cli"
+)
+
+const recoverHelp = `Recovers a cluster whose voters are all gone or have lost their log/. With --worker, it
+recovers one node whose log is lost or damaged in a running cluster (see below).
+
+It first checks the logs in the given directories, and refuses if another way would lose less:
+- If a majority of the voters have their logs, start those voters. Nothing is lost.
+- If fewer do, run 'tiercel takeover' on the most complete log. That keeps its changes, but
+  gives up the other voters and the data that only they hold. To keep all volumes instead,
+  run recover with --discard-log; it restores only the changes that were journaled.
+
+While it runs, a cluster writes checkpoints of its catalog and a journal of all changes into
+volumes of tier 1 ('tiercel status' says how far behind they are at most, usually seconds).
+recover looks for them in the volumes of the directories it is given, rebuilds the catalog, and
+makes the first directory the only voter of a new log, one generation higher. A single node
+whose log has lost its end is recovered the same way; the rest of its log is used.
+
+Deletes and renames are preserved up to the end of the journal. When the cluster runs again,
+it scans the volumes of each worker that joins, and stores later content under
+/lost+found/<generation>/, with its old path in the name and in X-Meta-Original-Path, even
+beyond a tenant's quota. 'tiercel status' warns until the scan is complete.
+
+Stop every node first: a node that still runs stops permanently when it contacts the recovered
+cluster. The recovered node does not contact the others; they join it. Name as many directories
+as you can reach from one machine: the journal is spread over volumes on several workers.
+Without --yes nothing is changed: it reports what would happen, so that you can try several
+sets of directories. The exit status is then 0 if --yes would succeed, and 1 if it would be
+refused.
+
+If a directory is on another machine, transfer its checkpoint and journal pieces: run
+'tiercel recover --data-dir DIR --export FILE' there, which changes nothing, and pass
+--import FILE here.
+
+Afterwards start the first node, then the others with --join. Before a former voter that you
+could not name is started, make a worker of it:
+  tiercel recover --worker --data-dir DIR --yes
+Do the same for a node whose log is lost or damaged in a running cluster. It keeps its id
+and its volumes, and votes again under a new Raft id. If its log is still readable and it has not
+met the recovered cluster, add --discard-log to confirm that the log must not be used.
+
+Nothing is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
+
+const raiseVersionHelp = "raise the cluster version despite upgrade.hold; no node can go back to the older program"
+
+func recoverCommand() *cli.Command {
+	var (
+		opt             = recovery.Options{Random: rand.Reader}
+		dirs, imports   []string
+		catalog, export string
+		worker          bool
+	)
+	cmd := cli.Local(&cli.Command{
+		Use:   "recover --data-dir DIR [--data-dir DIR…] [--yes]",
+		Short: "Rebuild the catalog when all voters lost their logs, or let one node rejoin",
+		Long:  recoverHelp,
+		Example: `  tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c
+  tiercel recover --data-dir /srv/a --data-dir /mnt/b --data-dir /mnt/c --yes
+  tiercel recover --data-dir /srv/a --catalog catalog.backup --yes
+  tiercel recover --data-dir /srv/d --export d.pieces
+  tiercel recover --data-dir /srv/a --import d.pieces --import e.pieces --yes
+  tiercel recover --worker --data-dir /srv/d --yes`,
+	}, func(c *cli.Call) error {
+		if err := recoverModes(worker, export, opt.Apply, imports, catalog); err != nil {
+			return err
+		}
+		if err := addDirs(&opt, dirs); err != nil {
+			return err
+		}
+		if export != "" {
+			return exportPieces(c, opt, export)
+		}
+		for _, name := range imports {
+			file, err := fileOf(name)
+			if err != nil {
+				return err
+			}
+			opt.Carried = append(opt.Carried, file)
+		}
+		if worker {
+			return runRecovery(c, "recover --worker", recovery.AsWorker, opt, "")
+		}
+		return runRecovery(c, "recover", recovery.Recover, opt, catalog)
+	})
+	flags := cmd.Flags()
+	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
+		"`DIR` of a stopped node; may be given several times, the first becomes the voter")
+	flags.StringVar(&catalog, "catalog", "", "build on this `FILE` of 'tiercel backup' instead of a checkpoint")
+	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
+	flags.StringArrayVar(&imports, "import", nil,
+		"read pieces from this `FILE` of another machine; may be given several times")
+	flags.BoolVar(&worker, "worker", false,
+		"only convert the directories to workers: the cluster runs without their logs, or was recovered elsewhere")
+	flags.BoolVar(&opt.DiscardLog, "discard-log", false, "quarantine a log even if it is fully readable")
+	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
+	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
+	return cmd
+}
+
+// addDirs opens the data directories of a recovery. Each must exist and be named once.
+func addDirs(opt *recovery.Options, dirs []string) error {
+	for i, dir := range dirs {
+		if slices.ContainsFunc(dirs[:i], func(other string) bool { return sameDir(dir, other) }) {
+			return cli.Usagef("--data-dir %s is given twice; name each directory once", dir)
+		}
+		fs, err := existingDir("recover", dir)
+		if err != nil {
+			return err
+		}
+		opt.Dirs = append(opt.Dirs, recovery.Dir{Name: dir, FS: fs})
+	}
+	return nil
+}
+
+func sameDir(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
+}
+
+// recoverModes refuses flags that do not apply to the chosen mode: recover, --worker or --export.
+func recoverModes(worker bool, export string, yes bool, imports []string, catalog string) error {
+	switch {
+	case export != "" && (worker || yes || len(imports) > 0 || catalog != ""):
+		return cli.Usagef(
+			"--export only writes what is here to a file; it cannot be used with --yes, --worker, " +
+				"--import or --catalog")
+	case worker && (catalog != "" || len(imports) > 0):
+		return cli.Usagef(
+			"--worker needs no --catalog and no --import: the catalog is where the cluster was recovered")
+	}
+	return nil
+}
+
+// runRecovery calls run, with the named backup if there is one. It writes the audit logs and prints the report.
+func runRecovery(
+	c *cli.Call,
+	command string, run func(recovery.Options) (*recovery.Report, error), opt recovery.Options, backup string,
+) (err error) {
+	if backup != "" {
+		if opt.Backup, err = backupFile(command, backup); err != nil {
+			return err
+		}
+	}
+	opt.Now = time.Now()
+	report, err := run(opt)
+	if report == nil {
+		return err
+	}
+	actedOn(c, report, command, err)
+	return cmp.Or(reportRecovery(c, report, err == nil), err)
+}
+
+// exportPieces writes the pieces of checkpoint and journal to a file.
+func exportPieces(c *cli.Call, opt recovery.Options, target string) error {
+	var count int
+	err := atomicfile.Write(target, func(f *os.File) (err error) {
+		count, err = recovery.Export(opt, f)
+		if err == nil && count == 0 {
+			err = model.Errorf(model.CodeNotFound, "recover",
+				"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
+					"export from the directories of other nodes")
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(c, "%s: %s of checkpoint and journal\n", target, cli.Count(count, "piece"))
+	return err
+}

@@ -1,0 +1,147 @@
+package backup
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"tiercel/actors/recovery"
+	"tiercel/cmd/tiercel/internal/cli"
+)
+
+// shownWorkers bounds the workers listed; JSON has all.
+const shownWorkers = 8
+
+// reportRecovery prints the findings of a recovery. If well is set, it also prints the operator's next steps.
+func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
+	if c.JSON {
+		return c.PrintJSON(r)
+	}
+	row := cli.RowPrinter(c, 11)
+	row("cluster", "%s", r.ClusterID)
+	if r.Generation != 0 {
+		reportCatalog(c, r, row)
+	}
+	for _, d := range r.Dirs {
+		what := "a worker that holds no log"
+		if d.Founder {
+			what = "the only voter of the new log"
+		}
+		row("directory", "%s: node %s with %s, %s", d.Name, d.Node, cli.Count(d.Volumes, "volume"), what)
+		if d.Aside != "" {
+			row("", "its old log is in %s", d.Aside)
+		}
+	}
+	for _, note := range r.Notes {
+		row("note", "%s", note)
+	}
+	switch {
+	case !well:
+	case r.Done:
+		name := "done, next"
+		for i, step := range recoverSteps(r) {
+			row(name, "%d. %s", i+1, strings.ReplaceAll(step, "\n", "\n"+strings.Repeat(" ", 15)))
+			name = ""
+		}
+	case r.Generation == 0:
+		row("next", "nothing was changed; repeat with --yes when this node is stopped, and its cluster goes on "+
+			"without it, or was recovered or restored elsewhere")
+	default:
+		row("next", "nothing was changed; repeat with --yes when every node of the cluster is stopped")
+	}
+	return nil
+}
+
+func reportCatalog(c *cli.Call, r *recovery.Report, row func(name, format string, args ...any)) {
+	source := "checkpoint"
+	if r.Backup {
+		source = "backup"
+	}
+	row("catalog", "%s at log index %d, with the journal up to %d", source, r.Checkpoint, r.JournalTo)
+	if !r.LastWritten.IsZero() {
+		row("last change", "%s, by the clock of the node that took it", r.LastWritten.UTC().Format(time.RFC3339))
+	}
+	row("generation", "%d", r.Generation)
+	row("files", "%s", countedFiles(r.Files, r.Tenants, r.Bytes, r.OwnFiles))
+	if r.Elsewhere > 0 {
+		row("elsewhere", "%s of which a part is in none of these directories, such as %s",
+			cli.Count(r.Elsewhere, "file"), r.Missing[0])
+	}
+	if len(r.Absent) > 0 {
+		row("absent", "%s of the catalog in none of these directories: %s", cli.Count(len(r.Absent), "worker"),
+			absent(r))
+		if !r.Backup {
+			row("", "name their directories, too, if they still exist: with the logs of a majority of the voters "+
+				"there is nothing to recover,")
+			row("", "and the changes after the end of the journal would be kept")
+		}
+	}
+	row("newer", "content goes to /lost+found/%d/ when its workers have joined", r.Generation)
+}
+
+// countedFiles formats the file counts of a data directory. own counts the checkpoints and the journal.
+func countedFiles(files int64, tenants int, bytes, own int64) string {
+	return fmt.Sprintf("%d of %s with %s; and %d of Tiercel itself", files, cli.Count(tenants, "tenant"),
+		cli.Bytes(bytes), own)
+}
+
+func absent(r *recovery.Report) string {
+	shown := make([]string, 0, shownWorkers)
+	for _, node := range r.Absent[:min(shownWorkers, len(r.Absent))] {
+		shown = append(shown, string(node))
+	}
+	if more := len(r.Absent) - len(shown); more > 0 {
+		shown = append(shown, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(shown, ", ")
+}
+
+// dirNames formats the names of directories whose order does not matter.
+func dirNames(dirs []recovery.DirReport) string {
+	all := make([]string, 0, len(dirs))
+	for _, d := range dirs {
+		all = append(all, d.Name)
+	}
+	if len(all) < 2 {
+		return strings.Join(all, "")
+	}
+	return strings.Join(all[:len(all)-1], ", ") + " and " + all[len(all)-1] + " (in any order)"
+}
+
+// neverAgain is the last step wherever workers of the catalog may be gone.
+const neverAgain = "a worker of the catalog that never comes back: 'tiercel workers remove WORKER'. " +
+	"Until it returns, files that only it\n" +
+	"holds answer 503; with --force they are lost. New, empty nodes may join at any time"
+
+// recoverSteps returns the instructions for starting the nodes after a recovery.
+func recoverSteps(r *recovery.Report) []string {
+	if r.Generation == 0 {
+		return workerSteps(r)
+	}
+	steps := []string{
+		fmt.Sprintf("start %s first; it votes alone until the others are there", r.Dirs[0].Name),
+	}
+	if others := r.Dirs[1:]; len(others) > 0 {
+		steps = append(steps,
+			fmt.Sprintf("when it is ready, start %s with --join HOST:PORT, the rpc address of the first",
+				dirNames(others)))
+	}
+	if len(r.Absent) > 0 {
+		steps = append(steps,
+			"start the workers that were not named here with --join HOST:PORT, the rpc address of the first.\n"+
+				"On a former voter, run this first, or its volumes are quarantined:\n"+oldVoter,
+			neverAgain)
+	}
+	return steps
+}
+
+// workerSteps returns the instructions for nodes that join a running or already recovered cluster.
+func workerSteps(r *recovery.Report) []string {
+	return []string{
+		"make sure that the cluster runs; after a recovery or restore, that means its first node",
+		fmt.Sprintf("start %s with --join HOST:PORT, the rpc address of a node there", dirNames(r.Dirs)),
+	}
+}
+
+// oldVoter is the command that turns a former voter into a worker of the recovered cluster.
+const oldVoter = "tiercel recover --worker --discard-log --data-dir ITS-DIR --yes"

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"crypto/rand"
+	"fmt"
+	"os"
+	"time"
+
+	"tiercel/actors"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/store/vfs"
+)
+
+func takeoverCommand() *cli.Command {
+	var (
+		dir string
+		yes bool
+	)
+	cmd := cli.Local(&cli.Command{
+		Use:   "takeover --data-dir DIR [--yes]",
+		Short: "Manually make a stopped standby the master of its cluster",
+		Long: `Use this if the master is permanently lost and there are no other voters: in a cluster of
+two nodes, or one bootstrapped with --failover=false. Run it on the data directory of the
+standby (role learner in 'tiercel workers') while that node is stopped, then start the node
+as before. It also works if a majority of the voters is permanently lost: then run it on the
+voter with the most complete log, which 'tiercel recover' reports. The other voters are
+given up, with the data that only they hold; the command reports how much that is. If their
+directories still exist, 'tiercel recover --discard-log' over all of them keeps their
+volumes.
+
+Without --yes it only reports what would happen; the exit status is then 0 if the
+takeover is possible, and 1 if not.
+
+The standby continues from its own log. Every acknowledged write of tier 1 is in it; the
+newest writes of tiers 2 and 3 may not be. Keep the old master stopped: it would run as a
+second cluster until it contacts the new generation. At that point it stops, keeps its data,
+and tells you to start it with --join. Its data is then moved to quarantine/ and it rejoins
+as a new node.`,
+		Example: `  tiercel takeover --data-dir /srv/tiercel
+  tiercel takeover --data-dir /srv/tiercel --yes && tiercel server --data-dir /srv/tiercel`,
+	}, func(c *cli.Call) error {
+		fs, err := existingDir("take over", dir)
+		if err != nil {
+			return err
+		}
+		t, err := actors.TakeOver(fs, rand.Reader, yes)
+		if err != nil {
+			return err
+		}
+		if yes {
+			acted(c, dir, t.Node, "takeover", takeoverDone(t), nil)
+		}
+		if c.JSON {
+			return c.PrintJSON(takeoverJSON(t, yes))
+		}
+		printTakeover(c, t, yes)
+		return nil
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
+	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost, and take over")
+	return cmd
+}
+
+// takeoverDone describes a takeover for the audit log.
+func takeoverDone(t *actors.Takeover) string {
+	done := fmt.Sprintf("made the only voter, at generation %d, fork %s, after log index %d; left behind %s",
+		t.Generation, t.Fork, t.At, cli.Count(len(t.Superseded), "member"))
+	if t.Left != nil {
+		done += fmt.Sprintf(", who alone hold %s with %s, of %s", cli.Count(t.Left.Volumes, "volume"),
+			cli.Bytes(t.Left.Bytes), cli.Count(t.Left.Files, "file"))
+	}
+	return done
+}
+
+// existingDir opens a data directory, or returns not_found if it has no node.yaml.
+func existingDir(op, dir string) (vfs.FS, error) {
+	if _, err := os.Stat(dir + "/node.yaml"); err != nil {
+		return nil, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node: %w", dir, err)
+	}
+	return vfs.NewDirFS(dir)
+}
+
+func takeoverJSON(t *actors.Takeover, done bool) map[string]any {
+	out := map[string]any{
+		"node": t.Node, "cluster_id": t.ClusterID, "generation": t.Generation, "log_end": t.At,
+		"committed":   t.Committed,
+		"left_behind": len(t.Superseded), "left_behind_only": t.Left, "done": done, "fork": nil, "last_write_at": nil,
+	}
+	if t.Fork != "" {
+		out["fork"] = t.Fork
+	}
+	if !t.LastWritten.IsZero() {
+		out["last_write_at"] = t.LastWritten.UTC().Format(time.RFC3339)
+	}
+	return out
+}
+
+func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
+	row := cli.RowPrinter(c, 11)
+	row("node", "%s of cluster %s", t.Node, t.ClusterID)
+	row("generation", "%d instead of %d", t.Generation, t.Generation-1)
+	row("log", "ends at %d, known to be committed up to %d", t.At, t.Committed)
+	if !t.LastWritten.IsZero() {
+		row("last write", "%s, by the clock of the node that took it", t.LastWritten.UTC().Format(time.RFC3339))
+	}
+	row("left behind", "%s: gone for good, with the data that only they hold", cli.Count(len(t.Superseded), "member"))
+	takeoverCosts(c, t, done, row)
+	if done {
+		row("done", "fork %s; start the node now", t.Fork)
+		return
+	}
+	row("next", "nothing was changed; repeat with --yes when the old master is gone for good")
+}
+
+// takeoverCosts prints which data a takeover gives up, and how to keep it.
+func takeoverCosts(c *cli.Call, t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
+	switch {
+	case t.Left == nil:
+		row("", "the amount cannot be determined: %s", t.LeftUnknown)
+		return
+	case t.Left.Volumes == 0:
+		row("", "by the catalog here they hold nothing alone: each volume in use has a copy on another node")
+		return
+	}
+	row("", "by the catalog here that is %s with %s in use, and content of %s",
+		cli.Count(t.Left.Volumes, "volume"), cli.Bytes(t.Left.Bytes), cli.Count(t.Left.Files, "file"))
+	if done {
+		row("", "that data is lost once this node starts; until then, 'tiercel recover' can still keep it:")
+	} else {
+		row("", "if their directories still exist, use 'tiercel recover' instead to keep that data:")
+	}
+	row("", "  tiercel recover --discard-log --data-dir THIS --data-dir THEIRS…")
+	row("", "it recovers recent changes only if they were journaled, and says so before it does anything")
+}

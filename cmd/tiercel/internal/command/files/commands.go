@@ -1,0 +1,11 @@
+package files
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{
+		putCommand(), getCommand(), lsCommand(), rmCommand(), relocateCommand(false), relocateCommand(true),
+		versioningCommand(), rollbackCommand(), lockCommand(), lifecycleCommand(), uploadsCommand(),
+	}
+}

@@ -1,0 +1,64 @@
+package files
+
+import (
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/transfer"
+)
+
+func getCommand() *cli.Command {
+	var (
+		fsync bool
+		past  pastFlags
+	)
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "get SRC DST",
+		Short: "Fetch a file, or all files below a path",
+		Long: `Fetches the file at the path SRC, or everything below it, to the local DST.
+
+A DST that ends in / (or is . or ..) is a directory: SRC is saved in it under
+its base name. Otherwise DST is the new name, except that a single file is saved
+in DST if that is an existing directory. If SRC ends in /, its contents are
+saved directly in DST. The DST "-" is standard output, for a single file.
+Missing directories are created.
+
+A file gets its final name only after it is complete and its checksum is verified. An older
+file of that name gets the new content and keeps its mode, owner and links. A DST that is a
+pipe or device is written to. An interrupted large download resumes where it stopped, even in a
+later run. Nothing below SRC is ever written outside of DST. For files stored by 'tiercel put',
+the modification time is restored; new files also get their mode, subject to the umask.
+
+In a directory with versioning ('tiercel versioning --help'), --at fetches the files as they
+were at one moment, regardless of concurrent writes.`,
+		Example: `  tiercel get /models/model.safetensors .
+  tiercel get /datasets/v2 ./v2           # ./v2/…
+  tiercel get /datasets/v2 ./data/        # ./data/v2/…
+  tiercel get --at 2h /models/llm ./llm   # as it was two hours ago
+  tiercel get /projects/backup.sql - | psql mydb`,
+	}, func(c *cli.Call) error {
+		if c.Args[1] == "/dev/stdout" {
+			c.Args[1] = "-"
+		}
+		chosen, err := past.read(c)
+		if err != nil {
+			return err
+		}
+		if c.Args[1] == "-" && c.JSON {
+			return cli.Usagef("standard output cannot take both the file (-) and a result (--output json)")
+		}
+		progress, stop := c.WatchProgress("fetching")
+		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1],
+			transfer.GetOptions{Past: chosen, Jobs: c.Jobs, Fsync: fsync, Progress: progress, Stdout: c.Stdout})
+		stop()
+		if err != nil {
+			return err
+		}
+		if c.Args[1] == "-" {
+			c.Quiet = true // standard output carries only the file
+		}
+		return report(c, "fetched", true, sum)
+	})
+	cli.AddJobs(cmd.Flags())
+	past.addTo(cmd.Flags())
+	cmd.Flags().BoolVar(&fsync, "fsync", false, "sync each file to disk before it counts as fetched")
+	return cmd
+}

@@ -1,0 +1,286 @@
+package files
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+const prefixHelp = `PREFIX is a directory: /cache covers /cache/a, but not /cache2. With * at its end it covers
+all paths that begin with it: '/logs/2026-*'.`
+
+func lifecycleCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:   "lifecycle",
+		Short: "Delete files, or move them to another tier, by age",
+		Long: `Shows the lifecycle rules of a tenant. A rule deletes the files with a prefix at some age,
+moves them to another tier, or lets the cluster evict them when disks are short of space.
+For each action, the rule with the longest prefix that sets it applies.`,
+		Example: `  tiercel lifecycle set /cache --expire-after 24h --evict
+  tiercel lifecycle`,
+	}, listLifecycle, setLifecycleCommand(), removeLifecycleCommand(), cli.Tenant(&cli.Command{
+		Use:     "ls [PREFIX]",
+		Short:   "List the lifecycle rules",
+		Long:    "Lists all rules of the tenant, or those at and below PREFIX.\n\n" + prefixHelp,
+		Example: "  tiercel lifecycle ls\n  tiercel lifecycle ls /cache",
+	}, listLifecycle))
+}
+
+func listLifecycle(c *cli.Call) (err error) {
+	prefix := ""
+	if len(c.Args) > 0 {
+		if prefix, err = rulePrefix(c.Args[0]); err != nil {
+			return err
+		}
+	}
+	list, err := c.Conn.Lifecycle(c.Context(), prefix)
+	if err != nil {
+		return err
+	}
+	if len(list.Rules) == 0 || c.JSON {
+		return c.Result(list, nil,
+			"The tenant %s has no lifecycle rules under %s; see 'tiercel lifecycle set --help'.\n", list.Tenant,
+			prefixArgument(cmp.Or(prefix, "/")))
+	}
+	t := cli.NewTable(c, "TENANT\tPREFIX\tACTIONS")
+	for _, rule := range list.Rules {
+		fmt.Fprintf(t, "%s\t%s\t%s\n", list.Tenant, prefixArgument(rule.Prefix), ruleActions(rule))
+	}
+	return t.Flush()
+}
+
+func setLifecycleCommand() *cli.Command {
+	var flags ruleFlags
+	var dryRun bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "set PREFIX",
+		Short: "Create or replace the lifecycle rule of a prefix",
+		Long: `Replaces the rule of PREFIX with the given actions. The time for old versions, which
+'tiercel versioning enable --keep' also sets, stays unless --keep-versions is given.
+
+The rule also applies to existing files: try it with --dry-run first. The age of a file counts
+from when it was stored at its path. Time during which the cluster is stopped does not count.
+
+` + prefixHelp,
+		Example: `  tiercel lifecycle set /cache --expire-after 24h --evict
+  tiercel lifecycle set /runs --to-tier 3 --after 30d --dry-run`,
+	}, func(c *cli.Call) error {
+		rule, err := flags.read(c, c.Args[0])
+		if err != nil {
+			return err
+		}
+		old, _, err := findRule(c, rule.Prefix)
+		if err != nil {
+			return err
+		}
+		if !c.Changed("keep-versions") && old != nil {
+			rule.KeepVersionsSeconds = old.KeepVersionsSeconds
+		}
+		summary := fmt.Sprintf("%s: %s\n", prefixArgument(rule.Prefix), ruleActions(rule))
+		if old != nil && ruleActions(*old) != ruleActions(rule) {
+			summary += fmt.Sprintf("previous rule: %s\n", ruleActions(*old))
+		}
+		if dryRun {
+			effect, err := c.Conn.LifecycleEffect(c.Context(), rule)
+			if err != nil {
+				return err
+			}
+			return c.Result(effect, nil, "%s%s", summary, effectTable(effect))
+		}
+		rules, err := c.Conn.SetLifecycle(c.Context(), rule)
+		if err != nil {
+			return err
+		}
+		return c.Result(rules, nil, "%s", summary)
+	})
+	flags.addTo(cmd)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the files that would be affected")
+	return cmd
+}
+
+func removeLifecycleCommand() *cli.Command {
+	var dryRun bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "rm PREFIX",
+		Short: "Remove the lifecycle rule of a prefix",
+		Long: `Removes the rule of PREFIX, including its time for old versions. Rules with a shorter prefix
+then apply to its files; --dry-run shows their effect.
+
+` + prefixHelp,
+		Example: "  tiercel lifecycle rm /cache",
+	}, func(c *cli.Call) error {
+		prefix, err := rulePrefix(c.Args[0])
+		if err != nil {
+			return err
+		}
+		old, tenant, err := findRule(c, prefix)
+		if err != nil {
+			return err
+		}
+		if old == nil {
+			return model.Errorf(model.CodeNotFound, "lifecycle rm",
+				"the tenant %s has no rule for %s; see 'tiercel lifecycle ls'", tenant, prefixArgument(prefix))
+		}
+		if dryRun {
+			effect, err := c.Conn.RemoveLifecycleEffect(c.Context(), prefix)
+			if err != nil {
+				return err
+			}
+			return c.Result(effect, nil, "%s", effectTable(effect))
+		}
+		if err := c.Conn.RemoveLifecycle(c.Context(), prefix); err != nil {
+			return err
+		}
+		return c.Result(old, nil, "removed the rule of %s: %s\n", prefixArgument(prefix), ruleActions(*old))
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the files that the remaining rules would affect")
+	return cmd
+}
+
+// findRule returns the rule with exactly this prefix, or nil.
+func findRule(c *cli.Call, prefix string) (rule *api.LifecycleRule, tenant string, err error) {
+	list, err := c.Conn.Lifecycle(c.Context(), prefix)
+	if len(list.Rules) > 0 && list.Rules[0].Prefix == prefix {
+		rule = &list.Rules[0]
+	}
+	return rule, list.Tenant, err
+}
+
+// rulePrefix returns the prefix that an argument stands for. prefixArgument is its inverse.
+func rulePrefix(arg string) (string, error) {
+	if !strings.HasPrefix(arg, "/") {
+		return "", cli.Usagef("%q is not a prefix: it must start with /", arg)
+	}
+	if raw, ok := strings.CutSuffix(arg, "*"); ok {
+		return raw, nil
+	}
+	return strings.TrimSuffix(arg, "/") + "/", nil
+}
+
+func prefixArgument(prefix string) string {
+	if strings.HasSuffix(prefix, "/") {
+		return prefix
+	}
+	return prefix + "*"
+}
+
+// ruleFlags are the actions of 'lifecycle set'.
+type ruleFlags struct {
+	rule                                             api.LifecycleRule
+	expireAfter, moveAfter, keepVersions, abortAfter string
+}
+
+func (f *ruleFlags) addTo(cmd *cli.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.expireAfter, "expire-after", "", "delete a file at this `AGE`: 12h, 30d")
+	flags.IntVar(&f.rule.MoveToTier, "to-tier", 0, "move files to this `TIER`")
+	flags.StringVar(&f.moveAfter, "after", "", "with --to-tier: move a file at this `AGE` (default: immediately)")
+	flags.BoolVar(&f.rule.Evict, "evict", false, "delete the oldest tier 3 files when their disks are short of space")
+	flags.StringVar(&f.keepVersions, "keep-versions", "",
+		"remove a replaced version after this `TIME`: 30d, forever, or inherit from a shorter prefix")
+	flags.BoolVar(&f.rule.RemoveDeleteMarkers, "remove-delete-markers", false,
+		"remove a delete marker as soon as it hides no version")
+	flags.StringVar(&f.abortAfter, "abort-uploads-after", "", "abort an upload that gets no part for this `TIME`")
+	cli.CompleteFlag(cmd, "to-tier", "1", "2", "3")
+}
+
+func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err error) {
+	rule = f.rule
+	rule.Prefix, err = rulePrefix(arg)
+	given := c.Changed
+	age := func(flag, text string) uint64 {
+		span, ok := parseSpan(text)
+		if given(flag) && (!ok || span < time.Second) {
+			err = cmp.Or(err,
+				cli.Usagef("--%s %q is not a duration of a second or more; write for example 12h or 30d", flag, text))
+		}
+		return uint64(math.Ceil(span.Seconds()))
+	}
+	rule.ExpireAfterSeconds, rule.MoveAfterSeconds = age("expire-after", f.expireAfter), age("after", f.moveAfter)
+	rule.AbortUploadsAfterSeconds = age("abort-uploads-after", f.abortAfter)
+	if f.keepVersions == "forever" {
+		rule.KeepVersionsSeconds = new(uint64(0))
+	} else if given("keep-versions") && f.keepVersions != "inherit" {
+		rule.KeepVersionsSeconds = new(age("keep-versions", f.keepVersions))
+	}
+	switch {
+	case err != nil:
+	case given("to-tier") && (rule.MoveToTier < 1 || rule.MoveToTier > 3):
+		err = cli.Usagef("--to-tier %d is not 1, 2 or 3", rule.MoveToTier)
+	case given("after") && !given("to-tier"):
+		err = cli.Usagef("--after needs --to-tier; to delete files by age, use --expire-after")
+	case rule == api.LifecycleRule{Prefix: rule.Prefix}:
+		err = cli.Usagef("give an action, such as --expire-after, --to-tier or --evict; " +
+			"'tiercel lifecycle rm' removes a rule")
+	}
+	return rule, err
+}
+
+// ruleActions describes a rule: "expire after 1d, evict".
+func ruleActions(r api.LifecycleRule) string {
+	var actions []string
+	add := func(set bool, action string) {
+		if set {
+			actions = append(actions, action)
+		}
+	}
+	add(r.ExpireAfterSeconds != 0, "expire after "+spanText(r.ExpireAfterSeconds))
+	move := fmt.Sprintf("move to tier %d", r.MoveToTier)
+	add(r.MoveToTier != 0 && r.MoveAfterSeconds == 0, move+" immediately")
+	add(r.MoveToTier != 0 && r.MoveAfterSeconds != 0, move+" after "+spanText(r.MoveAfterSeconds))
+	add(r.Evict, "evict")
+	if keep := r.KeepVersionsSeconds; keep != nil {
+		add(true, "keep versions "+spanText(*keep))
+	}
+	add(r.RemoveDeleteMarkers, "remove delete markers")
+	add(r.AbortUploadsAfterSeconds != 0, "abort uploads after "+spanText(r.AbortUploadsAfterSeconds))
+	return cmp.Or(strings.Join(actions, ", "), "none (disabled through S3)")
+}
+
+// spanText formats seconds as parseSpan reads them, in the largest unit that is exact. 0 is "forever".
+func spanText(seconds uint64) string {
+	switch span := time.Duration(seconds) * time.Second; {
+	case span == 0:
+		return "forever"
+	case span%day == 0:
+		return fmt.Sprintf("%dd", span/day)
+	case span%time.Hour == 0:
+		return fmt.Sprintf("%dh", span/time.Hour)
+	case span%time.Minute == 0:
+		return fmt.Sprintf("%dm", span/time.Minute)
+	default:
+		return span.String()
+	}
+}
+
+func effectTable(e api.LifecycleEffect) string {
+	var b strings.Builder
+	row := func(name, noun string, n api.FileCount) {
+		cli.RowPrinter(&b, 12)(name, "%s, %s", cli.Count(n.Files, noun), cli.Bytes(n.Bytes))
+	}
+	row("covered", "file", api.FileCount{Files: e.Files, Bytes: e.Bytes})
+	row("expire now", "file", e.Expired)
+	row("move now", "file", e.Moved)
+	row("evictable", "file", e.Evictable)
+	row("remove now", "old version", e.Versions)
+	return b.String() + "Dry run: nothing was changed.\n"
+}
+
+const day = 24 * time.Hour
+
+// parseSpan reads a positive length of time, such as 90s, 12h or 30d.
+func parseSpan(text string) (time.Duration, bool) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		n, err := strconv.ParseUint(days, 10, 16)
+		return time.Duration(n) * day, err == nil && n > 0
+	}
+	span, err := time.ParseDuration(text)
+	return span, err == nil && span > 0
+}

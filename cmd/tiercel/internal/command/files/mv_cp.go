@@ -1,0 +1,46 @@
+package files
+
+import (
+	"fmt"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/transfer"
+)
+
+func relocateCommand(isCopy bool) *cli.Command {
+	o := transfer.RelocateOptions{Copy: isCopy}
+	subcommand, does, third, past := "mv", "Move", "Moves", "moved"
+	tier := "The tier stays as it is. "
+	if isCopy {
+		subcommand, does, third, past, tier = "cp", "Copy", "Copies", "copied", ""
+	}
+	cmd := cli.Tenant(&cli.Command{
+		Use:   subcommand + " FROM TO",
+		Short: does + " files on the server",
+		Long: fmt.Sprintf(`%s the file FROM to the path TO on the server; with -r everything below FROM,
+file by file. %sNothing is replaced unless --overwrite is given.
+
+TO is a directory if it ends in / or already contains files: FROM is then placed in it under
+its base name. With -r, if FROM ends in /, its contents are placed directly in TO.`, third, tier),
+		Example: fmt.Sprintf(`  tiercel %[1]s /models/a.bin /models/b.bin
+  tiercel %[1]s /models/a.bin /projects/x/
+  tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand),
+	}, func(c *cli.Call) error {
+		o.Jobs = c.Jobs
+		sum, err := transfer.Relocate(c.Context(), c.Conn, c.Args[0], c.Args[1], o)
+		if err != nil {
+			return err
+		}
+		if !o.Overwrite && !c.JSON &&
+			slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
+			defer fmt.Fprintln(c.Stderr, "tiercel: --overwrite replaces what is at TO")
+		}
+		return report(c, past, false, sum)
+	})
+	cli.AddJobs(cmd.Flags())
+	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below FROM")
+	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace existing files at TO")
+	return cmd
+}

@@ -1,0 +1,97 @@
+package files
+
+import (
+	"fmt"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/transfer"
+)
+
+// maxShown bounds how many failures a person is shown.
+const maxShown = 50
+
+// report prints the summary of a transfer, and returns cli.ErrReported if anything failed. action is in the past
+// tense: "stored". moved adds bytes and speed.
+func report(c *cli.Call, action string, moved bool, s transfer.Summary) error {
+	if !c.JSON { // the JSON result includes the failures
+		showFailures(c, s)
+	}
+	if !c.Quiet {
+		notes(c, s)
+	}
+	var err error
+	if c.JSON {
+		err = c.PrintJSON(s)
+	} else if !c.Quiet {
+		_, err = fmt.Fprintln(c, sentence(action, moved, s))
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the result: %w", err)
+	}
+	return outcomeOf(s)
+}
+
+func showFailures(c *cli.Call, s transfer.Summary) {
+	for i, f := range s.Failed {
+		if i == maxShown {
+			break
+		}
+		fmt.Fprintf(c.Stderr, "tiercel: %s: %s\n", f.Path, f.Error)
+	}
+	if more := s.FailedFiles - int64(min(len(s.Failed), maxShown)); more > 0 && s.Stopped == "" {
+		fmt.Fprintf(c.Stderr, "tiercel: and %d more failed\n", more)
+	}
+	if s.Stopped != "" {
+		c.Note(s.Stopped)
+	}
+}
+
+// outcomeOf is cli.ErrReported unless all went well, with the code of the first failure.
+func outcomeOf(s transfer.Summary) error {
+	switch {
+	case s.OK():
+		return nil
+	case len(s.Failed) == 0:
+		return cli.Reported(model.CodeUnavailable, "%s", s.Stopped)
+	case s.FailedFiles == 1:
+		return cli.Reported(s.Failed[0].Code, "%s: %s", s.Failed[0].Path, s.Failed[0].Error)
+	}
+	return cli.Reported(s.Failed[0].Code,
+		"%d files failed; the first: %s: %s", s.FailedFiles, s.Failed[0].Path, s.Failed[0].Error)
+}
+
+func notes(c *cli.Call, s transfer.Summary) {
+	for _, note := range s.Notes {
+		fmt.Fprintln(c.Stderr, "tiercel: "+note)
+	}
+	if s.SkippedSymlinks > 0 {
+		fmt.Fprintf(c.Stderr,
+			"tiercel: skipped %s; --follow stores what they point to\n", cli.Count(s.SkippedSymlinks, "symlink"))
+	}
+	if s.SkippedSpecial > 0 {
+		fmt.Fprintf(c.Stderr,
+			"tiercel: skipped %s (pipes, sockets, devices)\n", cli.Count(s.SkippedSpecial, "special file"))
+	}
+}
+
+// sentence is the summary for a person: "stored 3 files, 1.5 MiB in 0.2s (7.5 MB/s)".
+func sentence(action string, moved bool, s transfer.Summary) string {
+	out := action + " " + cli.Count(s.Files, "file")
+	if moved {
+		out += ", " + cli.Bytes(s.Bytes)
+	}
+	elapsed := time.Duration(s.Seconds * float64(time.Second))
+	out += " in " + elapsed.Round(time.Millisecond).String()
+	if moved && s.Seconds > 0 && s.Bytes > 0 {
+		out += fmt.Sprintf(" (%.1f MB/s)", float64(s.Bytes)/1e6/s.Seconds)
+	}
+	if s.Unchanged > 0 {
+		out += fmt.Sprintf(", %d unchanged", s.Unchanged)
+	}
+	if s.FailedFiles > 0 {
+		out += fmt.Sprintf(", %d failed", s.FailedFiles)
+	}
+	return out
+}

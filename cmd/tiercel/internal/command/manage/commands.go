@@ -1,0 +1,11 @@
+package manage
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{
+		rebalanceCommand(), drainCommand(), scrubCommand(), configCommand(), tierCommand(), quotaCommand(),
+		linkCommand(), licenseCommand(),
+	}
+}

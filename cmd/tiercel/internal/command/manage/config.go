@@ -1,0 +1,166 @@
+package manage
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"tiercel/cluster/license"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi/api"
+)
+
+func configCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "config",
+		Short: "Show the configuration of the cluster and change it",
+		Long: `Shows the configuration of the cluster, as 'tiercel config show' does. It applies to all
+nodes, is kept in the log, and can be changed while they run: 'config keys' lists the keys,
+'config get' reads one value, 'config set' changes some. The version is the index in the log
+of the last change.
+
+The configuration of one node is separate. It comes from the flags of 'tiercel server', the
+environment (TIERCEL_…) and a YAML file, which 'config example' prints with comments.
+
+Changes, including refused ones, are recorded in the audit log of the node that received
+them (audit/audit.log in its data directory). Run 'tiercel audit --action config' there to
+see them, and 'tiercel audit --help' for more about that log.`,
+		Example: "  tiercel config\n  tiercel config keys\n  tiercel config get placement.weights.latency\n" +
+			"  tiercel config set background_bytes_per_second=100MiB/s rebalance.automatic=false",
+	}, showConfig, showConfigCommand(), getConfigCommand(), setConfigCommand(), configKeysCommand(),
+		configExampleCommand())
+}
+
+func getConfigCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "get [KEY]",
+		Short: "Show the configuration, or the exact value of one KEY",
+		Long: `Prints the exact value of one KEY, for scripts, or without a KEY all of them. A note marks
+values that have no effect at the current licence level; for one KEY it goes to standard
+error. 'tiercel config keys' lists the keys.`,
+		Example:           "  tiercel config get\n  tiercel config get disk.warn_used_share",
+		ValidArgsFunction: completeConfigKeys(""),
+	}, showConfig)
+}
+
+// showConfig prints all keys, or the value of one.
+func showConfig(c *cli.Call) error {
+	key := c.Arg()
+	now, err := c.Conn.Config(c.KeepRaw())
+	if err != nil || c.JSON && key == "" {
+		return c.OrJSON(err)
+	}
+	if key == "" {
+		return printConfig(c, now, c.Raw)
+	}
+	values, idle, err := settingsOf(now, c.Raw)
+	if err != nil {
+		return err
+	}
+	value, known := values[key]
+	if !known {
+		return cli.Usagef("there is no key %q%s", key, nearSettings(key, slices.Sorted(maps.Keys(values))))
+	}
+	if why := idle[key]; why != "" { // on standard error, so that scripts get only the value
+		fmt.Fprintf(c.Stderr, "note: %s is %v and has no effect: %s\n", key, value, why)
+	}
+	return c.Result(map[string]any{key: value}, nil, "%v\n", value)
+}
+
+// nearSettings returns the hint for an unknown key: the keys that begin or end with it, or else the nearest key, or
+// else how to list them.
+func nearSettings(key string, known []string) string {
+	var near []string
+	for _, k := range known {
+		if strings.HasPrefix(k, key) || strings.HasSuffix(k, "."+key) {
+			near = append(near, k)
+		}
+	}
+	if one := config.Nearest(key, known); len(near) == 0 && one != "" {
+		near = []string{one}
+	}
+	if len(near) == 0 {
+		return "; 'tiercel config keys' lists them"
+	}
+	return "; did you mean " + strings.Join(near, " or ") + "?"
+}
+
+// settingsOf are the values of a configuration by their full names, and why some of them
+// have no effect. The values come from the raw answer, because a newer server has settings that api.Config lacks.
+func settingsOf(now api.Config, answer json.RawMessage) (values map[string]any, idle map[string]string, err error) {
+	if values, err = flatten(answer); err != nil {
+		return nil, nil, err
+	}
+	delete(values, "without_effect") // no setting
+	idle = make(map[string]string)
+	for _, w := range now.WithoutEffect {
+		idle[w.Key] = fmt.Sprintf("%s needs the licence level %s, and this cluster has %s",
+			license.Feature(w.Feature).Title(), w.Level, w.Current)
+	}
+	return values, idle, nil
+}
+
+func printConfig(c *cli.Call, now api.Config, answer json.RawMessage) error {
+	values, idle, err := settingsOf(now, answer)
+	if err != nil {
+		return err
+	}
+	t := tabwriter.NewWriter(c, 0, 0, 2, ' ', 0)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		value := humanValue(key, values[key])
+		if why := idle[key]; why != "" {
+			value += " (no effect: " + why + ")"
+		}
+		fmt.Fprintf(t, "%s\t%s\n", key, value)
+	}
+	return t.Flush()
+}
+
+// flatten names each value of a document by its path: placement.weights.latency.
+// Numbers stay as they were written.
+func flatten(doc json.RawMessage) (map[string]any, error) {
+	dec := json.NewDecoder(bytes.NewReader(doc))
+	dec.UseNumber()
+	var tree map[string]any
+	if err := dec.Decode(&tree); err != nil {
+		return nil, fmt.Errorf("the answer cannot be read; is this a Tiercel server? %w", err)
+	}
+	out := map[string]any{}
+	var walk func(prefix string, branch map[string]any)
+	walk = func(prefix string, branch map[string]any) {
+		for name, value := range branch {
+			if below, ok := value.(map[string]any); ok {
+				walk(prefix+name+".", below)
+			} else {
+				out[prefix+name] = value
+			}
+		}
+	}
+	walk("", tree)
+	return out, nil
+}
+
+func isRate(key string) bool { return strings.HasSuffix(key, "_bytes_per_second") }
+func isSize(key string) bool { return strings.HasSuffix(key, "_bytes") }
+
+func humanValue(key string, value any) string {
+	n, isNumber := value.(json.Number)
+	bytes, err := n.Int64()
+	switch {
+	case !isNumber || err != nil:
+	case isRate(key) && bytes == 0 && strings.HasPrefix(key, "scrub"):
+		return "0 (no automatic scrub)"
+	case isRate(key) && bytes == 0:
+		return "0 (no limit)"
+	case isRate(key):
+		return cli.Bytes(bytes) + "/s"
+	case isSize(key):
+		return cli.Bytes(bytes)
+	}
+	return fmt.Sprint(value)
+}

@@ -1,0 +1,218 @@
+package manage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+func tierCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "tier",
+		Short: "Show the tiers and change them",
+		Long: `Shows the three tiers: how many copies each keeps, when a write counts as stored, on which
+disks, and which paths belong to it. 'tiercel tier set' changes one, and says what happens
+to existing copies.`,
+		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix " +
+			"/tmp/ --prefix /cache/",
+	}, func(c *cli.Call) error { return showTiers(c, 0) }, showTierCommand(), setTierCommand(), moveTierCommand())
+}
+
+func showTierCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "show [TIER]",
+		Short: "Show the tiers, or one",
+		Long: `Shows the tiers as they are now, defaults filled in, or only TIER: 1 (critical),
+2 (important) or 3 (rebuildable).`,
+		Example: "  tiercel tier show\n  tiercel tier show 1 --output json",
+	}, func(c *cli.Call) error {
+		only := 0
+		if len(c.Args) == 1 {
+			tier, err := tierArgument(c.Args[0])
+			if err != nil {
+				return err
+			}
+			only = tier
+		}
+		return showTiers(c, only)
+	})
+}
+
+func tierArgument(text string) (int, error) {
+	tier, ok := model.ParseTier(text)
+	if !ok {
+		return 0, cli.Usagef("TIER %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)
+	}
+	return int(tier), nil
+}
+
+// showTiers prints all tiers, or only one.
+func showTiers(c *cli.Call, only int) error {
+	list, err := c.Conn.Tiers(c.KeepRaw())
+	if err != nil || c.JSON && only == 0 {
+		return c.OrJSON(err)
+	}
+	at := slices.IndexFunc(list.Tiers, func(t api.TierInfo) bool { return t.ID == only })
+	switch {
+	case only == 0:
+		return printTiers(c, list.Tiers)
+	case at < 0:
+		return printTiers(c, nil)
+	case c.JSON:
+		return c.PrintJSON(list.Tiers[at])
+	}
+	return printTiers(c, list.Tiers[at:at+1])
+}
+
+func printTiers(out io.Writer, tiers []api.TierInfo) error {
+	t := cli.NewTable(out, "TIER\tNAME\tCOPIES\tLEAST\tREPLICATION\tCONSISTENCY\tDISK\tPATHS")
+	for _, i := range tiers {
+		paths := i.Prefixes
+		for _, s := range i.Suffixes {
+			paths = append(paths, "*"+s)
+		}
+		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", i.ID, i.Name, i.Copies, i.MinCopies, i.Replication,
+			i.Consistency, i.DiskPreference, strings.Join(paths, " "))
+	}
+	return t.Flush()
+}
+
+// tierFlagNames are the flags of the API's fields.
+var tierFlagNames = []struct{ field, flag string }{
+	{"copies", "--copies"}, {"min_copies", "--min-copies"}, {"disk_preference", "--disk"}, {"prefixes", "--prefix"},
+	{"suffixes", "--suffix"},
+}
+
+// tierFlags are the fields of a tier that can be set.
+type tierFlags struct {
+	copies, minCopies, disk string
+	prefixes, suffixes      []string
+}
+
+func setTierCommand() *cli.Command {
+	var f tierFlags
+	cmd := cli.Client(&cli.Command{
+		Use:   "set TIER",
+		Short: "Change a tier",
+		Long: `Changes the fields that are given, and leaves the rest; the value default resets copies,
+min-copies or disk. Prefixes and suffixes replace the existing list, and an empty value
+clears it. A pattern that belongs to another tier must be removed there first.
+
+Existing files stay in the tier. If the number of copies changes, a job adds or removes
+copies.`,
+		Example: `  tiercel tier set 1 --copies 3 --min-copies 2
+  tiercel tier set 2 --copies default --disk ssd
+  tiercel tier set 3 --prefix /tmp/ --prefix /cache/`,
+	}, func(c *cli.Call) error {
+		tier, err := tierArgument(c.Args[0])
+		if err != nil {
+			return err
+		}
+		fields, err := f.fields(c)
+		if err != nil {
+			return err
+		}
+		t, err := c.Conn.SetTier(c.KeepRaw(), tier, fields)
+		if model.CodeOf(err) == model.CodeInvalidArgument {
+			return cli.Usage(byFlags(err, tierFlagNames))
+		}
+		if err != nil || c.JSON {
+			return c.OrJSON(err)
+		}
+		if err := printTiers(c, []api.TierInfo{t}); err != nil {
+			return err
+		}
+		switch {
+		case t.JobID == nil && f.copies != "":
+			fmt.Fprintln(c,
+				"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
+		case t.JobID != nil:
+			fmt.Fprintf(c,
+				"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
+		}
+		cli.PrintWarnings(c, t.Warnings)
+		return nil
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&f.copies, "copies", "", "`N` copies of each file, 1 to 16, or default")
+	flags.StringVar(&f.minCopies, "min-copies", "", "refuse writes with fewer than `N` copies, or default")
+	flags.StringVar(&f.disk, "disk", "", "`TYPE` of disk that is preferred: nvme, ssd, hdd, any, or default")
+	flags.StringArrayVar(&f.prefixes, "prefix", nil, "`PREFIX` of paths that belong to the tier; may be repeated")
+	flags.StringArrayVar(&f.suffixes, "suffix", nil,
+		"`SUFFIX` of file names that belong to the tier, such as .emm; may be repeated")
+	return cmd
+}
+
+// fields returns the change that the given flags describe.
+func (f *tierFlags) fields(c *cli.Call) (api.TierChange, error) {
+	fields := api.TierChange{}
+	for _, number := range []struct{ flag, key, text string }{
+		{"copies", "copies", f.copies}, {"min-copies", "min_copies", f.minCopies},
+	} {
+		if !c.Changed(number.flag) {
+			continue
+		}
+		n, err := strconv.ParseUint(number.text, 10, 32)
+		switch {
+		case number.text == "default":
+			fields[number.key] = nil
+		case err != nil:
+			return nil, cli.Usagef("--%s %q is neither a number nor the word default", number.flag, number.text)
+		default:
+			fields[number.key] = n
+		}
+	}
+	if c.Changed("disk") {
+		fields["disk_preference"] = any(f.disk)
+		if f.disk == "default" {
+			fields["disk_preference"] = nil
+		}
+	}
+	for _, list := range []struct {
+		flag, key string
+		values    []string
+	}{{"prefix", "prefixes", f.prefixes}, {"suffix", "suffixes", f.suffixes}} {
+		if slices.Contains(list.values, "default") {
+			return nil, cli.Usagef("--%s has no default: list all values for the tier", list.flag)
+		}
+		if c.Changed(list.flag) {
+			fields[list.key] = list.values
+		}
+		if len(list.values) == 1 && list.values[0] == "" { // --prefix "": none
+			fields[list.key] = []string{}
+		}
+	}
+	if len(fields) == 0 {
+		return nil, cli.Usagef("nothing to change: give --copies, --min-copies, --disk, --prefix or --suffix")
+	}
+	return fields, nil
+}
+
+// byFlags rewrites an API validation error so that it names flags instead of JSON fields.
+func byFlags(err error, names []struct{ field, flag string }) error {
+	var coded *model.Error
+	if !errors.As(err, &coded) {
+		return err
+	}
+	var problems []string
+	for _, n := range names {
+		if text := coded.Details[n.field]; text != "" {
+			problems = append(problems, n.flag+": "+text)
+		}
+	}
+	switch {
+	case len(problems) == 0 || len(problems) < len(coded.Details): // not all have a flag
+		return errors.New(tiercel.Message(err))
+	case len(problems) == 1:
+		return errors.New(problems[0])
+	}
+	return fmt.Errorf("%d problems, nothing was changed: %s", len(problems), strings.Join(problems, "; "))
+}

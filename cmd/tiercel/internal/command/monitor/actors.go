@@ -1,0 +1,66 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+func actorsCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "actors",
+		Short: "Show the supervised actors of each node",
+		Long: `Prints the running actors of each reachable node as a tree. RESTARTS counts the failures
+of an actor since its parent started it. MAILBOX is the number of messages that wait for it.`,
+		Example: "  tiercel actors\n  tiercel actors --output json",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Actors(c.Context())
+		if err != nil {
+			return err
+		}
+		if c.JSON {
+			return c.PrintJSON(list)
+		}
+		return printActors(c, list)
+	})
+}
+
+// printActors prints each actor below its closest ancestor. The root of each tree is shown as its node.
+func printActors(out io.Writer, list api.Actors) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ACTOR\tRESTARTS\tMAILBOX")
+	var printTree func(rest []api.Actor, parent, indent string)
+	printTree = func(rest []api.Actor, parent, indent string) {
+		for len(rest) > 0 {
+			top := rest[0]
+			end := 1
+			for end < len(rest) && rest[end].Node == top.Node && strings.HasPrefix(rest[end].Path, top.Path+"/") {
+				end++
+			}
+			name, branch, below := strings.TrimPrefix(top.Path, parent), "├── ", "│   "
+			if parent == "" {
+				name, branch, below = cmp.Or(top.NodeName, top.Node), "", ""
+			} else if end == len(rest) {
+				branch, below = "└── ", "    "
+			}
+			fmt.Fprintf(w, "%s%s%s\t%d\t%d\n", indent, branch, name, top.Restarts, top.Mailbox)
+			printTree(rest[1:end], top.Path+"/", indent+below)
+			rest = rest[end:]
+		}
+	}
+	slices.SortStableFunc(list.Actors, func(a, b api.Actor) int {
+		return cmp.Or(cmp.Compare(a.NodeName, b.NodeName), cmp.Compare(a.Node, b.Node),
+			slices.Compare(strings.Split(a.Path, "/"), strings.Split(b.Path, "/")))
+	})
+	printTree(list.Actors, "", "")
+	for _, node := range list.Unreachable {
+		fmt.Fprintf(w, "%s does not respond, or runs an older version\n", node)
+	}
+	return w.Flush()
+}

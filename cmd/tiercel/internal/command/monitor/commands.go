@@ -1,0 +1,11 @@
+package monitor
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{
+		statusCommand(), workersCommand(), masterCommand(), jobsCommand(), eventsCommand(), replicationCommand(),
+		explainCommand(), actorsCommand(),
+	}
+}

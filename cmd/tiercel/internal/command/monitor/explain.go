@@ -1,0 +1,194 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/httpapi/api"
+)
+
+// explanation formats the answer of /cluster/placement/explain.
+type explanation api.Explanation
+
+func explainCommand() *cli.Command {
+	var size, tier, from string
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "explain PATH",
+		Short: "Show where a file is, and where a new write would go",
+		Long: `Shows which workers have the file at PATH, and why. Then it shows where a new write
+would go: its tier, and each worker's score or the filter that excludes it.
+
+A score is the sum of the four terms times their weights. Writes go to open volumes. A
+volume is replaced when a new one would have more copies, another datacenter or rack, disks
+that suit the tier better, or much more free space. It stays despite small or momentary
+differences. Workers with similar scores take turns: CHOSEN says "open" where another volume
+of the tier takes writes.`,
+		Example: `  tiercel explain /models/a.bin
+  tiercel explain /tmp/scratch --size 2GiB --tier 2`,
+	}, func(c *cli.Call) error {
+		if err := model.CheckPath(c.Args[0]); err != nil {
+			return cli.Usagef("%s", tiercel.Message(err))
+		}
+		bytes := int64(0)
+		if size != "" {
+			n, err := config.ParseBytes(size)
+			if err != nil {
+				return cli.Usagef("--size: %w", err)
+			}
+			bytes = n
+		}
+		asked, err := cli.ParseTier(tier)
+		if err != nil {
+			return err
+		}
+		if asked != model.TierUnset {
+			tier = strconv.Itoa(int(asked))
+		}
+		answer, err := c.Conn.Explain(c.KeepRaw(), c.Args[0], bytes, tier, from)
+		if from != "" && err != nil && strings.Contains(tiercel.Message(err), fmt.Sprintf("worker %q", from)) {
+			return cli.Usagef(
+				"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)
+		}
+		if err != nil || c.JSON {
+			return c.OrJSON(err)
+		}
+		return (*explanation)(&answer).print(c)
+	})
+	cmd.Flags().StringVar(&size, "size", "", "`SIZE` that must fit, such as 2GiB")
+	cmd.Flags().StringVar(&tier, "tier", "",
+		"as if `TIER` were asked for: 1 or critical, 2 or important, 3 or rebuildable")
+	cmd.Flags().StringVar(&from, "from", "", "as seen from this `WORKER`")
+	return cmd
+}
+
+func (e *explanation) print(out io.Writer) error {
+	if now := e.Current; now == nil {
+		fmt.Fprintln(out, "there is no file at "+e.Path)
+	} else {
+		var members []api.VolumeMember
+		for _, v := range now.Volumes {
+			members = append(members, v.Members...)
+		}
+		fmt.Fprintf(out, "%s is on %s\nversion %d, %s, tier %d: %s\n", e.Path,
+			cmp.Or(replicasOf(members), "no worker: it has no content"), now.Version,
+			cli.Bytes(now.SizeBytes), now.Tier, now.TierReason)
+		printPlaced(out, now.Volumes)
+	}
+	fmt.Fprintf(out, "\na new write would get\ntier    %d: %s\n", e.Tier, e.TierReason)
+	fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
+	err := e.printWorkers(out)
+	e.printOpen(out)
+	return err
+}
+
+// printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
+func (e *explanation) printWorkers(out io.Writer) error {
+	if len(e.Workers) == 0 {
+		if choice := cmp.Or(strings.Join(e.ChoiceNames, ", "), strings.Join(e.Choice, ", ")); choice != "" {
+			fmt.Fprintln(out, "a write goes to "+choice)
+		}
+		_, err := fmt.Fprintln(out,
+			"the scores of the workers and the open volumes are not shown: they would reveal\n"+
+				"the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
+		return err
+	}
+	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	w := e.Weights
+	fmt.Fprintf(t, "WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN\n", w.FreeCapacity,
+		w.DiskType, w.IOLoad, w.Latency)
+	for _, k := range e.Workers {
+		verdict, refusal := "", cli.Text(k.Refusal)
+		switch {
+		case k.Place != nil:
+			verdict = fmt.Sprint(*k.Place)
+		case refusal != "":
+			verdict = "no: " + refusal
+			if k.Detail != "" {
+				verdict += ", " + k.Detail
+			}
+			if refusal == "suspect" {
+				verdict += "; it gets nothing new for some seconds, until it has reported again"
+			}
+		}
+		if verdict == "" && e.takesWrites(k.WorkerID) {
+			verdict = "open"
+		}
+		if verdict == "" && k.Detail != "" {
+			verdict = "no: " + k.Detail
+		}
+		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", cmp.Or(k.WorkerName, k.WorkerID),
+			k.Terms.FreeCapacity, k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
+	}
+	return t.Flush()
+}
+
+// printOpen prints the open volumes, grouped by their workers.
+func (e *explanation) printOpen(out io.Writer) {
+	var places []string
+	on := map[string][]string{}
+	for _, v := range e.OpenVolumes {
+		place := replicasOf(v.Members)
+		if on[place] == nil {
+			places = append(places, place)
+		}
+		on[place] = append(on[place], fmt.Sprint(v.VolumeID))
+	}
+	if len(places) > 0 {
+		what := "a write goes now to one of"
+		if len(e.Workers) > 0 &&
+			!slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
+			what = "no worker can take it as the tier requires; the open volumes are"
+		}
+		fmt.Fprintln(out, "\n"+what)
+	}
+	for _, place := range places {
+		fmt.Fprintf(out, "  volume %s on %s\n", strings.Join(on[place], ", "), place)
+	}
+}
+
+// takesWrites reports whether an open volume of the tier is on a worker.
+func (e *explanation) takesWrites(worker string) bool {
+	for i := range e.OpenVolumes {
+		for _, m := range e.OpenVolumes[i].Members {
+			if m.WorkerID == worker {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// replicasOf lists the names of the workers, each once.
+func replicasOf(members []api.VolumeMember) string {
+	var names []string
+	for _, m := range members {
+		if name := cmp.Or(m.WorkerName, m.WorkerID); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// printPlaced shows volumes and why they are where they are.
+func printPlaced(out io.Writer, volumes []api.PlacedVolume) {
+	for _, v := range volumes {
+		fmt.Fprintf(out, "  volume %d, %s, on %s\n", v.VolumeID, v.State, replicasOf(v.Members))
+		if v.Decision != "" {
+			fmt.Fprintln(out, "    because: "+v.Decision)
+		}
+		for _, m := range v.Members {
+			if m.Cause != "" {
+				fmt.Fprintf(out, "    %s came later: %s\n", cmp.Or(m.WorkerName, m.WorkerID), m.Cause)
+			}
+		}
+	}
+}

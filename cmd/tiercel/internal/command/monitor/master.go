@@ -1,0 +1,90 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+func masterCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "master",
+		Short: "Show the master and the candidates to succeed it",
+		Long: `Shows the node that leads the cluster, since when, and the candidates to succeed it, ranked
+by health, licence, disk and free space.`,
+		Example: "  tiercel master\n  tiercel master promote store-2",
+	}, func(c *cli.Call) error {
+		m, err := c.Conn.Master(c.KeepRaw())
+		if err != nil || c.JSON {
+			return c.OrJSON(err)
+		}
+		fmt.Fprintf(c, "master     %s at %s, epoch %s since %s\n",
+			cmp.Or(m.WorkerName, m.WorkerID), m.Address, m.Epoch, cmp.Or(cli.Text(m.Since), "unknown"))
+		if m.Promoted {
+			fmt.Fprintln(c, "promoted   by an operator: it stays master, though others are better, "+
+				"until it fails or another is promoted")
+		}
+		t := cli.NewTable(c, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
+		for _, k := range m.Candidates {
+			fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, cmp.Or(k.WorkerName, k.WorkerID), k.Score,
+				strings.TrimSpace(k.Refusal))
+		}
+		return t.Flush()
+	}, promoteCommand())
+}
+
+func promoteCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "promote WORKER",
+		Short: "Transfer leadership to a worker",
+		Long: `Transfers leadership to a voter whose log has caught up, or reports why it cannot.
+In-flight writes wait for the new master and then continue. 'tiercel master' lists the
+candidates.
+
+The worker stays master even if others rank higher, until it is unhealthy, its disk is slow
+or less than 5 % free, or another worker is promoted. To let the best worker lead again,
+promote the candidate of rank 0.`,
+		Example: "  tiercel master promote store-2",
+	}, func(c *cli.Call) error {
+		p, err := c.Conn.Promote(c.KeepRaw(), c.Args[0])
+		if err != nil {
+			return err
+		}
+		name := cmp.Or(p.WorkerName, p.WorkerID)
+		said := name + " is already the master"
+		if !p.Already {
+			m, err := awaitMaster(c.Context(), c.Conn, p.WorkerID, name)
+			if err != nil {
+				return err
+			}
+			said = fmt.Sprintf("%s leads, epoch %s since %s", name, m.Epoch, cmp.Or(cli.Text(m.Since), "unknown"))
+		}
+		return c.Result(c.Raw, nil, "%s\n", said)
+	})
+}
+
+// awaitMaster waits until the worker id is master. During the handover no master answers.
+func awaitMaster(ctx context.Context, conn *tiercel.Client, id, name string) (m api.Master, err error) {
+	const timeout, pause = 15 * time.Second, 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for {
+		if m, err = conn.Master(ctx); err == nil && m.WorkerID == id {
+			return m, nil
+		}
+		select {
+		case <-ctx.Done():
+			return m, model.Errorf(model.CodeUnavailable, "promote "+name,
+				"the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads",
+				timeout)
+		case <-time.After(pause):
+		}
+	}
+}

@@ -1,0 +1,131 @@
+package monitor
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+// dropChecks is how many files are checked concurrently. Each check waits for a worker that is down.
+const dropChecks = 64
+
+func dropCommand() *cli.Command {
+	var yes bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "drop",
+		Short: "Delete the tier 3 files that cannot be read",
+		Long: `Shows the tier 3 files of all tenants that cannot be read. With --yes it deletes them
+permanently: they stay deleted if their worker returns, and a link passes the deletion on.
+
+Each file is read just before it is deleted. Files that can be read again, locked versions
+and files of other tiers are kept. With --output json there is one object on each line.`,
+		Example: "  tiercel replication drop\n  tiercel replication drop --yes",
+	}, func(c *cli.Call) error {
+		tenant, err := onlyTenant(c)
+		if err != nil {
+			return err
+		}
+		d := &dropping{c: c, yes: yes}
+		for cursor, more := "", true; more; more = cursor != "" {
+			page, err := c.Conn.Affected(c.Context(), tenant, "", cursor)
+			if err == nil {
+				err = d.page(page.Files)
+			}
+			if err != nil {
+				return err
+			}
+			cursor = page.NextCursor
+		}
+		total := fmt.Sprintf("%s of tier 3 (%s)", cli.Count(d.files, "file"), cli.Bytes(d.bytes))
+		switch {
+		case c.JSON:
+		case d.files == 0:
+			fmt.Fprintln(c, "nothing to drop; 'tiercel replication files' lists unreadable files of all tiers")
+		case yes:
+			fmt.Fprintln(c, "deleted "+total)
+		default:
+			fmt.Fprintln(c, "would delete "+total+"; repeat the command with --yes to delete them")
+		}
+		return nil
+	})
+	cmd.Flags().Lookup("tenant").Usage = "only files of this `TENANT` (default: of all)"
+	cmd.Flags().BoolVar(&yes, "yes", false, "delete the files instead of only showing them")
+	return cmd
+}
+
+// dropping is one run of 'replication drop'.
+type dropping struct {
+	c     *cli.Call
+	yes   bool
+	files int
+	bytes int64
+}
+
+// dropped is a line of the output.
+type dropped struct {
+	api.AffectedFile
+	Deleted bool   `json:"deleted"`
+	Kept    string `json:"kept,omitempty"` // the reason
+}
+
+// page drops the tier 3 files of a page, tenant by tenant.
+func (d *dropping) page(files []api.AffectedFile) error {
+	files = slices.DeleteFunc(files, func(f api.AffectedFile) bool { return f.Tier != int(model.TierRebuildable) })
+	for len(files) > 0 {
+		n := 1
+		for n < len(files) && files[n].Tenant == files[0].Tenant {
+			n++
+		}
+		d.c.Options.Tenant = files[0].Tenant
+		conn, err := cli.NewClient(d.c.Options)
+		if err != nil {
+			return err
+		}
+		err = d.drop(conn, files[:n])
+		if conn.Close(); err != nil {
+			return err
+		}
+		files = files[n:]
+	}
+	return nil
+}
+
+// drop drops files of one tenant, and prints the outcomes in order. It starts no further file after an error.
+func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
+	done := make([]*dropped, len(files))
+	group, failed := errgroup.WithContext(d.c.Context())
+	group.SetLimit(dropChecks)
+	for i, f := range files {
+		group.Go(func() error {
+			if failed.Err() != nil {
+				return failed.Err()
+			}
+			kept, err := conn.DropUnreadable(d.c.Context(), f.Path, f.Version, !d.yes)
+			if err == nil {
+				done[i] = &dropped{f, d.yes && kept == "", kept}
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	for _, f := range slices.DeleteFunc(done, func(f *dropped) bool { return f == nil }) {
+		action := "keep (" + f.Kept + ")"
+		if f.Kept == "" {
+			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
+		}
+		if d.c.JSON {
+			err = cmp.Or(err, json.NewEncoder(d.c).Encode(f))
+		} else {
+			fmt.Fprintf(d.c, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile))
+		}
+	}
+	return err
+}

@@ -1,0 +1,182 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+// clusterStatus formats the answer of /cluster/status.
+type clusterStatus api.ClusterStatus
+
+func statusCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "status",
+		Short: "Show the state of the cluster",
+		Long: `Shows problems first, each with what to do about it. Then it shows the state (healthy,
+degraded, read_only or no_master), the master, workers, capacity, files, missing copies,
+and dead space: deleted content that is still on disk, with the pins that hold it.
+It also works while parts of the cluster are down, and marks unknown values.
+
+Exit status: 0 if the cluster has a master, even if it is degraded or read-only; 1 if it has
+none, or if no node answers.`,
+		Example: "  tiercel status\n  tiercel status --output json | jq .capacity",
+	}, func(c *cli.Call) error {
+		answer, err := c.Conn.Status(c.KeepRaw())
+		if err != nil || c.JSON {
+			err = c.OrJSON(err)
+		} else {
+			s := clusterStatus(answer)
+			s.printProblems(c)
+			_, err = fmt.Fprint(c, s.table())
+		}
+		if err == nil && answer.State == "no_master" {
+			return cli.Reported(model.CodeNoMaster, "the cluster has no master; the warnings of the status say why")
+		}
+		return err
+	})
+}
+
+// table renders the status for a person, "unknown" for missing parts.
+func (s clusterStatus) table() string {
+	var b strings.Builder
+	row := cli.RowPrinter(&b, 10)
+	row("state", "%s", cmp.Or(s.State, "unknown"))
+	row("cluster", "%s", cmp.Or(s.ClusterID, "unknown"))
+	if m := s.Master; m != nil && m.WorkerID != "" {
+		since := ""
+		if m.Since != nil {
+			since = " since " + string(*m.Since)
+		}
+		row("master", "%s at %s, epoch %s%s", cmp.Or(m.WorkerName, m.WorkerID), cmp.Or(m.Address, "unknown"),
+			cmp.Or(s.Epoch, "unknown"), since)
+	} else {
+		row("master", "none")
+	}
+	row("workers", "%s", s.workers())
+	if c := s.Capacity; c != nil {
+		row("capacity", "%s free of %s, %s used", cli.Bytes(c.FreeBytes), cli.Bytes(c.TotalBytes),
+			cli.Bytes(c.UsedBytes))
+		if at := c.ForecastFullAt; at != nil {
+			row("forecast", "full on %s at the present growth", at.Time().Format(time.DateOnly))
+		}
+	} else {
+		row("capacity", "unknown")
+	}
+	if f := s.Files; f != nil {
+		row("files", "%d, %s of content, %s on disk", f.Count, cli.Bytes(f.LogicalBytes),
+			cli.Bytes(f.RawBytes))
+	} else {
+		row("files", "unknown")
+	}
+	if space := s.Space; space != nil {
+		row("space", "%s dead, %s of it pinned", cli.Bytes(space.DeadBytes),
+			cli.Bytes(space.PinnedBytes))
+		for _, pin := range space.Pins {
+			row("pinned", "%s by %s", cli.Bytes(pin.Bytes), pinHolder(pin))
+		}
+	}
+	row("debt", "%s", s.debt())
+	if r := s.Archive; r != nil {
+		row("archive", "checkpoint at %d, journal to %d, %s behind at most", r.CheckpointIndex, r.JournalIndex,
+			cli.Seconds(r.LagSeconds))
+	}
+	row("license", "%s", licenseLine(s.License))
+	return b.String()
+}
+
+func (s clusterStatus) workers() string {
+	w := s.Workers
+	if w == nil {
+		return "unknown"
+	}
+	// A worker is silent long before its missed heartbeats change its state.
+	silent := slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == warning.WorkersSilent.Code })
+	if silent && w.Healthy != nil && *w.Healthy == w.Total {
+		return fmt.Sprintf("%d: not all answer", w.Total)
+	}
+	var states []string
+	count := func(name string, counts ...*int) {
+		sum := 0
+		for _, n := range counts {
+			if n != nil {
+				sum += *n
+			}
+		}
+		if sum > 0 {
+			states = append(states, fmt.Sprintf("%d %s", sum, name))
+		}
+	}
+	count("healthy", w.Healthy)
+	count("degraded", w.Degraded)
+	count("down", w.Unreachable, w.Decommissioned)
+	count("draining", &w.Draining)
+	if len(states) == 0 {
+		return fmt.Sprint(w.Total)
+	}
+	return fmt.Sprintf("%d: %s", w.Total, strings.Join(states, ", "))
+}
+
+// debt describes the missing copies: "2.0 MiB of tier 1, for 7s at most".
+func (s clusterStatus) debt() string {
+	d := s.Replication
+	if d == nil {
+		return "unknown"
+	}
+	var parts []string
+	for _, tier := range []string{"1", "2", "3"} {
+		if n := d.DebtBytes[tier]; n > 0 {
+			parts = append(parts, cli.Bytes(n)+" of tier "+tier)
+		}
+	}
+	if len(parts) == 0 {
+		return "none"
+	}
+	out := strings.Join(parts, ", ")
+	if d.OldestDebtSeconds != nil {
+		out += ", for " + cli.Seconds(*d.OldestDebtSeconds) + " at most"
+	}
+	return out
+}
+
+// pinHolder says what holds a pin, and how to release that of a backup.
+func pinHolder(pin api.Pin) string {
+	if pin.Kind == api.PinBackup {
+		return fmt.Sprintf("backup %d until %s; to free it: tiercel backup release %[1]d", pin.BackupID,
+			cmp.Or(cli.Text(pin.Until), "unknown"))
+	}
+	holder := fmt.Sprintf("a %s on %s", pin.Kind, cmp.Or(pin.WorkerName, pin.WorkerID))
+	if pin.Path != "" {
+		holder += fmt.Sprintf(": %s of the tenant %s", pin.Path, pin.Tenant)
+	}
+	return holder
+}
+
+func size(n *int64) string {
+	if n == nil {
+		return "unknown"
+	}
+	return cli.Bytes(*n)
+}
+
+// licenseLine is a licence within the status of a cluster.
+func licenseLine(d *api.License) string {
+	if d == nil {
+		return "unknown"
+	}
+	line := d.Level
+	if d.ID != nil {
+		line += fmt.Sprintf(", %s %s until %s", d.State, *d.ID, cli.Text(d.ExpiresAt))
+	}
+	if d.Development {
+		line += " (development)"
+	}
+	return line
+}

@@ -1,0 +1,26 @@
+package monitor
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/httpapi/api"
+)
+
+func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
+	var s clusterStatus
+	s.Workers = &api.StatusWorkers{Total: 3, Healthy: new(3)}
+	assert.Equal(t, "3: 3 healthy", s.workers())
+	s.Warnings = []api.Warning{{Code: "workers_silent"}}
+	assert.Equal(t, "3: not all answer", s.workers())
+	s.Workers.Healthy, s.Workers.Degraded = new(2), new(1)
+	assert.Equal(t, "3: 2 healthy, 1 degraded", s.workers())
+}
+
+func TestStatus_MarksMissingPartsAsUnknown(t *testing.T) {
+	table := clusterStatus{}.table()
+	for _, want := range []string{"state      unknown", "capacity   unknown", "master     none", "debt       unknown"} {
+		assert.Contains(t, table, want)
+	}
+}

@@ -1,0 +1,298 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+// worker formats an entry of /cluster/workers.
+type worker struct {
+	api.Worker
+	alive *bool // whether it answers; nil: it was not asked
+}
+
+func workersOf(list []api.Worker) []worker {
+	out := make([]worker, len(list))
+	for i := range list {
+		out[i].Worker = list[i]
+	}
+	return out
+}
+
+func workersCommand() *cli.Command {
+	var all bool
+	cmd := cli.Client(&cli.Command{
+		Use:   "workers",
+		Short: "List the data workers of the cluster",
+		Long: `Lists every worker of the cluster with its state, its role in the log (master, voter,
+learner or none), its disk, and how far its copies are behind. The first column has the
+worker names that other commands take. After five seconds of silence, the state also shows
+for how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is
+degraded, unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may
+rejoin at any time. "unplanned" marks a worker that went down without a drain; a planned
+removal shows as draining, then left. While there is no master each node is asked whether it
+answers. Removed workers are shown only with --all or --output json.`,
+		Example: "  tiercel workers\n  tiercel workers show store-2\n" +
+			"  tiercel workers --output json | jq '.workers[].state'",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Workers(c.KeepRaw())
+		if err != nil || c.JSON {
+			return c.OrJSON(err)
+		}
+		shown := workersOf(list.Workers)
+		slices.SortStableFunc(shown, func(a, b worker) int { return cmp.Compare(a.Name, b.Name) })
+		if !all {
+			shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
+		}
+		if list.Unchecked {
+			probeNodes(c.Context(), c.Conn, shown)
+		}
+		if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
+			t.print(c)
+			fmt.Fprintln(c)
+		}
+		if err := printWorkers(c, shown); err != nil {
+			return err
+		}
+		if left := len(list.Workers) - len(shown); left > 0 {
+			fmt.Fprintf(c,
+				"%s that left the cluster for good: --all shows them, too\n", cli.Count(left, "worker"))
+		}
+		return nil
+	})
+	cmd.Flags().BoolVar(&all, "all", false, "include removed workers")
+	cmd.AddCommand(showWorkerCommand(), removeWorkerCommand(), releaseBrakeCommand())
+	return cmd
+}
+
+func printWorkers(out io.Writer, workers []worker) error {
+	t := cli.NewTable(out, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS\tID")
+	for _, w := range workers {
+		state := w.condition(time.Now())
+		if w.Draining {
+			state += ", draining"
+		}
+		if w.DiskError != nil {
+			state += ", disk failing"
+		}
+		load := "unknown"
+		if w.IOLoad != nil {
+			load = fmt.Sprintf("%.0f %%", 100**w.IOLoad)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n",
+			cmp.Or(w.Name, w.WorkerID), state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes,
+			load, w.lag(), w.Host, w.Address, w.WorkerID)
+	}
+	return t.Flush()
+}
+
+// condition returns the state of a worker, for how long it has been silent, and whether an operator planned that.
+func (w *worker) condition(now time.Time) string {
+	state := w.State
+	switch {
+	case w.alive != nil && *w.alive:
+		return "answers"
+	case w.alive != nil:
+		return "does not answer"
+	case w.State == "left":
+		return "left (removed by an operator)"
+	case w.recovering():
+		return state + ", recovering"
+	case w.State == "healthy" && w.TotalBytes == nil && w.SilentSince == nil:
+		return "healthy, has not reported yet"
+	case w.down() && !w.Draining:
+		state += " (unplanned)"
+	}
+	if since := w.SilentSince.Time(); !since.IsZero() {
+		silence := max(0, now.Sub(since)).Round(time.Second)
+		if silence < 2*time.Minute {
+			return fmt.Sprintf("%s, no heartbeat for %.0f s", state, silence.Seconds())
+		}
+		return fmt.Sprintf("%s, no heartbeat for %v", state, silence)
+	}
+	if w.MissedHeartbeats > 0 {
+		state += fmt.Sprintf(" (%d missed)", w.MissedHeartbeats)
+	}
+	return state
+}
+
+// recovering reports whether the worker sends heartbeats again, but not yet enough of them to be healthy.
+func (w *worker) recovering() bool {
+	return w.State != "healthy" && w.MissedHeartbeats == 0 && w.LastHeartbeatAt != nil
+}
+
+// down reports whether the worker has missed five heartbeats or more.
+func (w *worker) down() bool { return w.State == "unreachable" || w.State == "decommissioned" }
+
+// problemOfWorkers names the workers that are down, and the remedy.
+func problemOfWorkers(workers []worker, unchecked bool) problem {
+	var down []string
+	for _, w := range workers {
+		switch {
+		case w.alive != nil && !*w.alive:
+			down = append(down, w.place())
+		case w.alive == nil && (w.down() || w.SilentSince != nil) && !w.recovering():
+			place := w.place()
+			if since := w.SilentSince.Time(); !since.IsZero() {
+				place += ", since " + since.UTC().Format(time.RFC3339)
+			}
+			down = append(down, place)
+		}
+	}
+	t := problem{}
+	if len(down) > 0 {
+		are := "is"
+		if len(down) > 1 {
+			are = "are"
+		}
+		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), cli.Count(len(workers), "worker"), are,
+			strings.Join(down, "; "))
+		t.remedy = "start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back"
+	}
+	if unchecked {
+		t.what = strings.TrimSuffix("there is no master; "+t.what, "; ")
+		t.remedy = "start the workers that are down; 'tiercel status' says how many are needed"
+	}
+	return t
+}
+
+// probeNodes probes each node directly, for use when there is no master. A worker without a known HTTP address keeps
+// its state from the catalog.
+func probeNodes(ctx context.Context, conn *tiercel.Client, workers []worker) {
+	var all sync.WaitGroup
+	limit := make(chan struct{}, 32)
+	for i := range workers {
+		if w := &workers[i]; w.HTTPAddress != nil && w.State != "left" {
+			all.Go(func() {
+				limit <- struct{}{}
+				defer func() { <-limit }()
+				alive := conn.Alive(ctx, *w.HTTPAddress)
+				w.alive = &alive
+			})
+		}
+	}
+	all.Wait()
+}
+
+// lag is how far a worker's follower copies are behind.
+func (w *worker) lag() string {
+	switch {
+	case w.LagBytes == nil:
+		return "unknown"
+	case *w.LagBytes == 0:
+		return "none"
+	case w.LagMs == nil:
+		return size(w.LagBytes)
+	}
+	return fmt.Sprintf("%s, %.1f s", size(w.LagBytes), float64(*w.LagMs)/1000)
+}
+
+func showWorkerCommand() *cli.Command {
+	return cli.Client(&cli.Command{
+		Use:   "show WORKER",
+		Short: "Show one worker with its volumes and recent changes of state",
+		Long: `Shows one worker, the volumes of which it has a copy, and when and why its state changed.
+'tiercel workers' lists the names.`,
+		Example: "  tiercel workers show store-2",
+	}, func(c *cli.Call) error {
+		one, err := c.Conn.Worker(c.KeepRaw(), c.Args[0])
+		if err != nil || c.JSON {
+			return c.OrJSON(err)
+		}
+		return (&worker{Worker: one}).print(c)
+	})
+}
+
+func (w *worker) print(out io.Writer) error {
+	if err := printWorkers(out, []worker{*w}); err != nil {
+		return err
+	}
+	if w.DiskError != nil {
+		fmt.Fprintln(out, "\nThe disk takes nothing new:", *w.DiskError)
+	}
+	t := cli.NewTable(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE")
+	for _, v := range w.VolumeList {
+		kind := "follower"
+		if v.Primary {
+			kind = "primary"
+		}
+		if !v.Verified {
+			kind += ", not whole yet"
+		}
+		fmt.Fprintf(t, "%d\t%d\t%s\t%s\t%s\n", v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes))
+	}
+	fmt.Fprintln(t, "\nAT\tFROM\tTO\tCAUSE")
+	for _, c := range w.Transitions {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", c.At, c.From, c.To, c.Cause)
+	}
+	return t.Flush()
+}
+
+func removeWorkerCommand() *cli.Command {
+	var force bool
+	cmd := cli.Client(&cli.Command{
+		Use:   "remove WORKER",
+		Short: "Permanently remove a worker from the cluster",
+		Long: `Permanently removes a worker from the cluster: its id is rejected from then on, and its
+process stops when it learns of the removal. Empty it first with 'tiercel drain'. The
+command is refused while the worker holds the only verified copy of any live data. --force
+removes it anyway and reports how much is lost. Shortages that the removal causes are
+printed as warnings.`,
+		Example: "  tiercel workers remove store-2",
+	}, func(c *cli.Call) error {
+		w, _ := c.Conn.Worker(c.Context(), c.Args[0]) // the removal reports any error
+		id, already, before := cmp.Or(w.WorkerID, c.Args[0]), w.State == "left", warningsNow(c.Context(), c.Conn)
+		lost := ""
+		err := c.Conn.RemoveWorker(c.Context(), id, false)
+		if force && model.CodeOf(err) == model.CodeConflict { // the refusal names the data that is lost
+			lost, err = tiercel.Message(err), c.Conn.RemoveWorker(c.Context(), id, true)
+		}
+		if err != nil {
+			return err
+		}
+		brought := warningsNow(c.Context(), c.Conn)
+		brought = slices.DeleteFunc(brought, func(w string) bool { return slices.Contains(before, w) })
+		if lost != "" {
+			brought = append([]string{"forced although " + lost}, brought...)
+		}
+		if c.JSON {
+			return c.PrintJSON(map[string]any{
+				"worker_id": id, "removed": true, "already": already,
+				"warnings": append([]string{}, brought...),
+			})
+		}
+		said := " is out of the cluster for good"
+		if already {
+			said = " was out of the cluster before"
+		}
+		fmt.Fprintln(c, cmp.Or(w.Name, id)+said)
+		cli.PrintWarnings(c, brought)
+		return nil
+	})
+	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
+	return cmd
+}
+
+// warningsNow returns the warnings of the cluster's status, or nil on an error.
+func warningsNow(ctx context.Context, conn *tiercel.Client) []string {
+	s, err := conn.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	var texts []string
+	for _, w := range s.Warnings {
+		texts = append(texts, w.Text)
+	}
+	return texts
+}

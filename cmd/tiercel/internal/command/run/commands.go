@@ -1,0 +1,8 @@
+package run
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{serverCommand(), initCommand(), devCommand()}
+}

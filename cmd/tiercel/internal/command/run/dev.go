@@ -1,0 +1,117 @@
+package run
+
+import (
+	"os"
+	"time"
+
+	"tiercel/cluster/license"
+	"tiercel/cluster/license/signed"
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/dev"
+	"tiercel/internal/version"
+)
+
+func devCommand() *cli.Command {
+	opt, level, file := dev.Options{}, "", ""
+	var sites int
+	cmd := cli.Plain(&cli.Command{
+		Use:   "dev",
+		Short: "Run a cluster of real processes on this machine",
+		Long: `Starts --nodes server processes on loopback, with mixed disk types and racks,
+separate host labels and short heartbeats. It prints their ready lines and usage
+hints, and stops all nodes when it exits. Running it with the same --data-dir
+restarts the same cluster. Each start issues a new development licence of
+--license-level.
+
+The nodes are named node-1, node-2 and so on. node-1 listens on the default ports if they
+are free, so other commands find the cluster without --server. 'tiercel dev stop', 'kill'
+and 'start' act on one node, from another terminal.
+
+With --tls the nodes require TLS and tokens. The files are created in --data-dir and reused:
+certs/ has the authority and the certificates, admin.token your admin token, and tokens.yaml
+the hashes of all tokens. 'tiercel token create --file DIR/tokens.yaml' adds tokens and
+'tiercel token revoke --file' removes them; the nodes reload the file within seconds.
+
+With --sites 2 it starts two clusters of --nodes each, and links all files of the default
+tenant from the first to the second (see 'tiercel link --help').`,
+		Example: "  tiercel dev --nodes 5\n  tiercel dev --nodes 3 --data-dir /tmp/three --heartbeat-interval 1s\n" +
+			"  tiercel dev --nodes 2 --license-level standard\n  tiercel dev --tls\n  tiercel dev --sites 2 --nodes 3",
+	}, func(c *cli.Call) error {
+		switch {
+		case opt.Nodes < 1 || opt.Nodes > dev.MaxNodes:
+			return cli.Usagef("--nodes is %d; it must be 1 to %d", opt.Nodes, dev.MaxNodes)
+		case sites != 1 && sites != 2:
+			return cli.Usagef("--sites is %d; it must be 1 or 2", sites)
+		case opt.Heartbeat < 50*time.Millisecond || opt.MasterInterval < 50*time.Millisecond:
+			return cli.Usagef("the intervals must be at least 50ms")
+		}
+		binary, err := os.Executable()
+		if err != nil {
+			return err
+		}
+		if opt.License, err = developmentText(level, file); err != nil {
+			return err
+		}
+		opt.Binary, opt.Out = binary, c.Stdout
+		if sites == 2 {
+			return dev.RunSites(c.Context(), opt)
+		}
+		return dev.Run(c.Context(), opt)
+	})
+	flags := cmd.Flags()
+	flags.IntVar(&opt.Nodes, "nodes", 3, "number of nodes")
+	flags.IntVar(&sites, "sites", 1, "number of clusters: 1, or 2 that are linked")
+	flags.StringVar(&opt.Dir, "data-dir", "./tiercel-dev", "`DIR` for data and logs")
+	flags.BoolVar(&opt.TLS, "tls", false, "with an authority and certificates (certs/), and tokens (tokens.yaml, "+
+		"the admin's in admin.token), made in --data-dir")
+	flags.DurationVar(&opt.Heartbeat, "heartbeat-interval", 500*time.Millisecond, "worker heartbeat interval")
+	flags.DurationVar(&opt.MasterInterval, "master-heartbeat-interval", 500*time.Millisecond,
+		"voter heartbeat interval")
+	flags.StringVar(&level, "license-level", "enterprise",
+		"`LEVEL` of the development licence: free, standard, professional or enterprise")
+	flags.StringVar(&file, "license", "", "`FILE` with a licence to run under instead")
+	cmd.AddCommand(devNodeCommand("stop", "Shut down one node of a running 'tiercel dev'"),
+		devNodeCommand("kill", "Crash one node of a running 'tiercel dev'"),
+		devNodeCommand("start", "Start a node of a running 'tiercel dev' again"))
+	return cmd
+}
+
+func devNodeCommand(action, short string) *cli.Command {
+	var dir string
+	cmd := cli.Plain(&cli.Command{
+		Use:     action + " NODE",
+		Short:   short,
+		Long:    short + ". The node keeps its data.\nWith --sites 2, --data-dir is DIR/site-1 or DIR/site-2.",
+		Example: "  tiercel dev " + action + " node-2",
+	}, func(c *cli.Call) error {
+		result, err := dev.Control(c.Context(), dir, action, c.Args[0])
+		return c.Result(result, err, "%s\n", result)
+	})
+	cmd.Flags().StringVar(&dir, "data-dir", "./tiercel-dev", "`DIR` of the running cluster")
+	return cmd
+}
+
+// developmentText is the licence of a local cluster: that of a file, or a development
+// licence of a level.
+func developmentText(level, file string) (string, error) {
+	keys, err := signed.KeysOf(version.LicenseKey)
+	switch {
+	case err != nil:
+		return "", err
+	case file != "":
+		text, err := os.ReadFile(file)
+		if err != nil {
+			return "", model.Errorf(model.CodeInvalidArgument, "read the licence",
+				"--license %s cannot be read: %w", file, err)
+		}
+		_, err = keys.Verify(string(text))
+		return string(text), err
+	case !license.Level(level).Known():
+		return "", cli.Usagef("--license-level %q is none of %s", level, cli.List(license.Levels[:], "and"))
+	case !keys.Development():
+		return "", cli.Usagef("this program was built with a release key and takes no development licences; " +
+			"name a licence with --license FILE")
+	}
+	return signed.Develop(license.Level(level), time.Now())
+}

@@ -1,0 +1,8 @@
+package tools
+
+import "tiercel/cmd/tiercel/internal/cli"
+
+// Commands returns the commands of this package.
+func Commands() []*cli.Command {
+	return []*cli.Command{benchCommand(), simCommand(), versionCommand()}
+}

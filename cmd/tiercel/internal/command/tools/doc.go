@@ -1,0 +1,2 @@
+// Package tools holds the commands that test and describe the program: bench, sim and version.
+package tools
