@@ -111,20 +111,13 @@ func NewClient(o tiercel.Options) (*tiercel.Client, error) {
 // inClear reports whether traffic to any of the servers leaves this machine unencrypted.
 func inClear(servers string) bool {
 	return slices.ContainsFunc(strings.Split(servers, ","), func(server string) bool {
-		return oneInClear(strings.TrimSpace(server))
+		if server = strings.TrimSpace(server); !strings.Contains(server, "://") {
+			server = "http://" + server
+		}
+		u, err := url.Parse(server)
+		return err == nil && u.Scheme == "http" && u.Hostname() != "localhost" &&
+			!net.ParseIP(u.Hostname()).IsLoopback()
 	})
-}
-
-func oneInClear(server string) bool {
-	if !strings.Contains(server, "://") {
-		server = "http://" + server
-	}
-	u, err := url.Parse(server)
-	if err != nil || u.Scheme != "http" {
-		return false
-	}
-	ip := net.ParseIP(u.Hostname())
-	return u.Hostname() != "localhost" && !ip.IsLoopback()
 }
 
 // Collect returns all items of a listing. The result is never nil, so that it prints as a JSON list.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/messages"
 )
 
@@ -20,8 +19,8 @@ const (
 	maxOffered = 200
 )
 
-// offer fetches completions from a server. word is the text typed so far.
-type offer func(ctx context.Context, conn *tiercel.Client, c *Command, word string) ([]string, cobra.ShellCompDirective)
+// offer fetches completions from a server. word is the text typed so far. Without a response it offers nothing.
+type offer func(ctx context.Context, c *Call, word string) ([]string, cobra.ShellCompDirective)
 
 // completer turns an offer into a completion function. It ignores errors; the command reports them when it runs.
 func completer(what offer) cobra.CompletionFunc {
@@ -33,19 +32,14 @@ func completer(what offer) cobra.CompletionFunc {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		defer call.Conn.Close()
-		out, directive := what(ctx, call.Conn, c, word)
+		out, directive := what(ctx, call, word)
 		return out, directive | cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // workerNames offers the workers that have not left.
-func workerNames(
-	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
-) (out []string, _ cobra.ShellCompDirective) {
-	list, err := conn.Workers(ctx)
-	if err != nil {
-		return nil, 0
-	}
+func workerNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := c.Conn.Workers(ctx)
 	for _, w := range list.Workers {
 		if w.State != messages.StateName(messages.WorkerState_LEFT) {
 			out = append(out, cobra.CompletionWithDesc(cmp.Or(w.Name, w.WorkerID),
@@ -55,13 +49,8 @@ func workerNames(
 	return out, 0
 }
 
-func tenantNames(
-	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
-) (out []string, _ cobra.ShellCompDirective) {
-	page, err := conn.Quotas(ctx, "", "")
-	if err != nil {
-		return nil, 0
-	}
+func tenantNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	page, _ := c.Conn.Quotas(ctx, "", "")
 	for _, q := range page.Quotas {
 		out = append(out,
 			cobra.CompletionWithDesc(q.Tenant, Count(q.Files, "file")+", "+Bytes(q.UsedBytes)))
@@ -70,16 +59,11 @@ func tenantNames(
 }
 
 // jobIDs offers the jobs whose state suits the command.
-func jobIDs(
-	ctx context.Context, conn *tiercel.Client, c *Command, _ string,
-) (out []string, _ cobra.ShellCompDirective) {
-	list, err := conn.Jobs(ctx, "", "")
-	if err != nil {
-		return nil, 0
-	}
-	states := map[string][]string{"pause": {"running"}, "resume": {"paused"}, "cancel": {"running", "paused"}}[c.Name()]
+func jobIDs(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := c.Conn.Jobs(ctx, "", "")
+	states := map[string][]string{"pause": {"running"}, "resume": {"paused"}, "cancel": {"running", "paused"}}
 	for _, j := range list.Jobs {
-		if states == nil || slices.Contains(states, j.State) {
+		if wanted := states[c.cmd.Name()]; wanted == nil || slices.Contains(wanted, j.State) {
 			out = append(out, cobra.CompletionWithDesc(j.JobID,
 				strings.TrimSpace(j.Kind+" "+cmp.Or(j.SubjectName, j.Subject))+", "+j.State))
 		}
@@ -87,10 +71,8 @@ func jobIDs(
 	return out, 0
 }
 
-func linkNames(
-	ctx context.Context, conn *tiercel.Client, _ *Command, _ string,
-) (out []string, _ cobra.ShellCompDirective) {
-	list, _ := conn.Links(ctx) // without an answer nothing is offered
+func linkNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := c.Conn.Links(ctx)
 	for _, l := range list.Links {
 		out = append(out, cobra.CompletionWithDesc(l.Name, l.Role+", "+l.State))
 	}
@@ -98,16 +80,11 @@ func linkNames(
 }
 
 // remotePaths offers the files and directories that complete word, one level at a time.
-func remotePaths(
-	ctx context.Context, conn *tiercel.Client, _ *Command, word string,
-) (out []string, directive cobra.ShellCompDirective) {
-	if word == "" {
-		word = "/"
-	}
-	if !strings.HasPrefix(word, "/") {
+func remotePaths(ctx context.Context, c *Call, word string) (out []string, directive cobra.ShellCompDirective) {
+	if word = cmp.Or(word, "/"); !strings.HasPrefix(word, "/") {
 		return nil, 0
 	}
-	for e, err := range conn.List(ctx, word, "/") {
+	for e, err := range c.Conn.List(ctx, word, "/") {
 		if err != nil || len(out) == maxOffered {
 			break
 		}

@@ -41,25 +41,15 @@ func completeValues(root *Command) {
 		"state": WordsOf(messages.JobState_name),
 		"role":  {string(model.RoleReadOnly), string(model.RoleReadWrite), string(model.RoleAdmin)},
 		"disk":  {"any", "nvme", "ssd", "hdd", "default"},
+		"level": Strings(license.Levels[:]), "license-level": Strings(license.Levels[:]),
 	}
-	for _, level := range license.Levels {
-		words["level"] = append(words["level"], string(level))
-	}
-	words["license-level"] = words["level"]
-
 	walkCommands(root, func(c *Command) {
 		for flag, values := range words {
-			if c.Flags().Lookup(flag) != nil {
-				// An error means that the flag already has a more specific completion.
-				_ = c.RegisterFlagCompletionFunc(flag,
-					cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-			}
+			CompleteFlag(c, flag, values...)
 		}
 		if c.Flags().Lookup("server") != nil { // only client commands can ask a server
 			_ = c.RegisterFlagCompletionFunc("tenant", completer(tenantNames))
-			if c.Flags().Lookup("from") != nil {
-				_ = c.RegisterFlagCompletionFunc("from", completer(workerNames))
-			}
+			_ = c.RegisterFlagCompletionFunc("from", completer(workerNames))
 		}
 		if complete := completeArguments(c); c.ValidArgsFunction == nil && complete != nil {
 			c.ValidArgsFunction = complete
@@ -101,12 +91,8 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 }
 
 // completeTiers offers the tiers for the first argument, and no local files after it.
-func completeTiers(_ *Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	if len(args) > 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
-	}
-	return []string{"1\tcritical", "2\timportant", "3\trebuildable"}, cobra.ShellCompDirectiveNoFileComp
-}
+var completeTiers = first1(cobra.FixedCompletions([]string{"1\tcritical", "2\timportant", "3\trebuildable"},
+	cobra.ShellCompDirectiveNoFileComp))
 
 // firstThen completes the first argument in one way, and what follows in another.
 func firstThen(first, then cobra.CompletionFunc) cobra.CompletionFunc {
@@ -149,7 +135,7 @@ func walkCommands(c *Command, visit func(*Command)) {
 
 // CompleteFlag offers fixed words as the values of a flag.
 func CompleteFlag(cmd *Command, flag string, words ...string) {
-	// It fails only for a flag that does not exist.
+	// It fails if the command lacks the flag, or if the flag already has a more specific completion.
 	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 }
 

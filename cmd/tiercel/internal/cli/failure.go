@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -30,6 +32,14 @@ func Usage(err error) error { return &UsageError{Err: err} }
 // Usagef is Usage with a format.
 func Usagef(format string, args ...any) error { return Usage(fmt.Errorf(format, args...)) }
 
+// Reason returns the message of an error without its operation and its code.
+func Reason(err error) string {
+	if e, ok := errors.AsType[*model.Error](err); ok {
+		return e.Message
+	}
+	return err.Error()
+}
+
 // missingSubcommand is the body of a command that only groups subcommands.
 func missingSubcommand(c *Command, _ []string) error {
 	return &UsageError{Err: errors.New("a subcommand is missing"), Hint: c.UsageString()}
@@ -40,10 +50,7 @@ var ErrReported error = model.Errorf(model.CodeInternal, "", "problems were foun
 
 // Reported returns an ErrReported that carries a code and a message for JSON output.
 func Reported(code model.Code, format string, args ...any) error {
-	if code == "" {
-		code = model.CodeInternal
-	}
-	return &reportedError{model.Errorf(code, "", format, args...)}
+	return &reportedError{model.Errorf(cmp.Or(code, model.CodeInternal), "", format, args...)}
 }
 
 type reportedError struct{ err *model.Error }
@@ -74,38 +81,25 @@ func (a *App) fail(err error, usage bool, hint string, asJSON bool) int {
 
 // failJSON writes an error on one line, in the API's format.
 func (a *App) failJSON(err error, usage bool, hint string) {
-	var wire struct {
-		Error struct {
-			Code      model.Code        `json:"code"`
-			Message   string            `json:"message"`
-			RequestID string            `json:"request_id,omitempty"`
-			Details   map[string]string `json:"details,omitempty"`
-		} `json:"error"`
-	}
-	e := &wire.Error
-	e.Code, e.Message = model.CodeInternal, err.Error()
-	var coded *model.Error
+	e := struct {
+		Code      model.Code        `json:"code"`
+		Message   string            `json:"message"`
+		RequestID string            `json:"request_id,omitempty"`
+		Details   map[string]string `json:"details,omitempty"`
+	}{Code: model.CodeInternal, Message: err.Error()}
 	if usage {
 		e.Code, e.Details = model.CodeInvalidArgument, map[string]string{"hint": strings.TrimSpace(hint)}
-	} else if errors.As(err, &coded) {
-		e.Code, e.Message = coded.Code, coded.Message
+	} else if coded, ok := errors.AsType[*model.Error](err); ok {
+		e.Code, e.Message, e.Details = coded.Code, coded.Message, maps.Clone(coded.Details)
 		if coded.Op != "" {
 			e.Message = coded.Op + ": " + e.Message
 		}
-		for name, value := range coded.Details {
-			if name == "request_id" {
-				e.RequestID = value
-				continue
-			}
-			if e.Details == nil {
-				e.Details = map[string]string{}
-			}
-			e.Details[name] = value
-		}
+		e.RequestID = e.Details["request_id"]
+		delete(e.Details, "request_id")
 	}
 	e.Message = strings.TrimSpace(e.Message)
 	// If standard error fails, there is nowhere to report it.
-	_ = json.NewEncoder(a.Stderr).Encode(wire)
+	_ = json.NewEncoder(a.Stderr).Encode(map[string]any{"error": e})
 }
 
 // wantsJSON reports whether a command line asks for JSON, even if parsing it failed.

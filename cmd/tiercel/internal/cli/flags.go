@@ -1,6 +1,10 @@
 package cli
 
 import (
+	"strconv"
+	"strings"
+	"time"
+
 	"github.com/spf13/pflag"
 
 	tiercel "tiercel/clients/go"
@@ -78,4 +82,17 @@ func ParseTier(text string) (model.Tier, error) {
 		return tier, nil
 	}
 	return 0, Usagef("--tier %q is not 1 (critical), 2 (important) or 3 (rebuildable)", text)
+}
+
+// Day is the unit d of ParseSpan.
+const Day = 24 * time.Hour
+
+// ParseSpan parses a length of time, such as 90s, 12h or 30d.
+func ParseSpan(text string) (time.Duration, bool) {
+	if days, ok := strings.CutSuffix(text, "d"); ok {
+		n, err := strconv.ParseUint(days, 10, 16)
+		return time.Duration(n) * Day, err == nil
+	}
+	span, err := time.ParseDuration(text)
+	return span, err == nil
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,12 @@ func (c *Call) Write(p []byte) (int, error) {
 	n, err := c.Stdout.Write(p)
 	c.writeErr = cmp.Or(c.writeErr, err)
 	return n, err
+}
+
+// Printf writes a formatted text.
+func (c *Call) Printf(format string, args ...any) error {
+	_, err := fmt.Fprintf(c, format, args...)
+	return err
 }
 
 // PrintJSON writes v on one line.
@@ -58,6 +65,29 @@ func Table[T any](out io.Writer, header string, items []T) iter.Seq2[func(cells 
 	}
 }
 
+// Stream prints items as they arrive, at most limit of them unless that is 0, and returns their number. format returns
+// an item's value for --output json, and its line of text. header precedes the first line of text.
+func Stream[T any](
+	c *Call, items iter.Seq2[T, error], limit int64, header string, format func(T) (any, string),
+) (n int64, err error) {
+	out := bufio.NewWriter(c)
+	defer func() { err = cmp.Or(err, out.Flush()) }()
+	for item, err := range items {
+		if err != nil {
+			return n, err
+		}
+		if value, line := format(item); c.JSON {
+			err = json.NewEncoder(out).Encode(value)
+		} else {
+			_, err = out.WriteString(header + line)
+		}
+		if n, header = n+1, ""; err != nil || n == limit {
+			return n, err
+		}
+	}
+	return n, nil
+}
+
 // RowPrinter returns a function that prints a name, padded to width, and a formatted value.
 func RowPrinter(out io.Writer, width int) func(name, format string, args ...any) {
 	return func(name, format string, args ...any) {
@@ -70,19 +100,4 @@ func PrintWarnings(out io.Writer, warnings []string) {
 	for _, w := range warnings {
 		fmt.Fprintln(out, "warning: "+w)
 	}
-}
-
-// NewTable begins a table whose cells are separated by tabs. The caller flushes it.
-func NewTable(out io.Writer, header string) *tabwriter.Writer {
-	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, header)
-	return table
-}
-
-// OrJSON prints the kept response for --output json, even if this program cannot decode it. Otherwise it returns err.
-func (c *Call) OrJSON(err error) error {
-	if c.Raw == nil || !c.JSON {
-		return err
-	}
-	return c.PrintJSON(c.Raw)
 }

@@ -59,12 +59,11 @@ func unknownCommand(c *Command, args []string) error {
 
 // explainValue explains a missing or invalid flag value. It returns nil for other errors.
 func explainValue(err error) error {
-	var missing *pflag.ValueRequiredError
-	if errors.As(err, &missing) {
+	if missing, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
 		return fmt.Errorf("--%s needs a value: --%[1]s %s", missing.GetFlag().Name, valueOf(missing.GetFlag()))
 	}
-	var wrong *pflag.InvalidValueError
-	if !errors.As(err, &wrong) {
+	wrong, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok {
 		return nil
 	}
 	flag, value := wrong.GetFlag(), wrong.GetValue()
@@ -97,21 +96,19 @@ func ExplainFlag(c *Command, err error) error {
 	if better := explainValue(err); better != nil {
 		return better
 	}
-	var unknown *pflag.NotExistError
-	if errors.As(err, &unknown) && strings.Trim(unknown.GetSpecifiedShortnames(), "0123456789") == "" &&
-		unknown.GetSpecifiedShortnames() != "" {
-		negative := fmt.Sprintf("%q is negative", "-"+unknown.GetSpecifiedShortnames())
-		if c.CommandPath() == "tiercel quota set" {
-			return errors.New(negative + "; 'tiercel quota remove TENANT' takes a limit away")
-		}
-		return errors.New(negative + ", and no flag")
-	}
-	if !errors.As(err, &unknown) || len(unknown.GetSpecifiedName()) < 2 {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
 		return err
+	}
+	if short := unknown.GetSpecifiedShortnames(); short != "" && strings.Trim(short, "0123456789") == "" {
+		if c.CommandPath() == "tiercel quota set" {
+			return fmt.Errorf("-%s: a limit cannot be negative; 'tiercel quota remove TENANT' removes a limit", short)
+		}
+		return fmt.Errorf("-%s is not a flag, and arguments cannot be negative numbers", short)
 	}
 	var known []string
 	c.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
-	if near := config.Nearest(unknown.GetSpecifiedName(), known); near != "" {
+	if near := config.Nearest(unknown.GetSpecifiedName(), known); near != "" && len(unknown.GetSpecifiedName()) > 1 {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}
 	return err

@@ -75,9 +75,8 @@ func (j *Job) amount() string {
 }
 
 // PrintJobs prints a table of jobs.
-func PrintJobs(out io.Writer, jobs []Job) error {
-	t := cli.NewTable(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE")
-	for _, j := range jobs {
+func PrintJobs(out io.Writer, jobs []Job) {
+	for row, j := range cli.Table(out, "JOB\tKIND\tSTATE\tOF\tPROGRESS\tSPEED\tLEFT\tCAUSE", jobs) {
 		of, speed, left := j.worker(), "", ""
 		if j.Tier != 0 {
 			of = fmt.Sprintf("tier %d", j.Tier)
@@ -88,17 +87,13 @@ func PrintJobs(out io.Writer, jobs []Job) error {
 				left = cli.Seconds(*j.EtaSeconds)
 			}
 		}
-		fmt.Fprintf(t,
-			"%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", j.JobID, j.Kind, j.State, of, j.amount(), speed, left, j.Cause)
+		row(j.JobID, j.Kind, j.State, of, j.amount(), speed, left, j.Cause)
 	}
-	return t.Flush()
 }
 
 // Print shows one job with all that is known of it.
-func (j *Job) Print(out io.Writer) error {
-	if err := PrintJobs(out, []Job{*j}); err != nil {
-		return err
-	}
+func (j *Job) Print(out io.Writer) {
+	PrintJobs(out, []Job{*j})
 	waits := "waits: "
 	if j.Ended() {
 		waits = "left: "
@@ -112,11 +107,10 @@ func (j *Job) Print(out io.Writer) error {
 	if next := j.next(); next != "" {
 		fmt.Fprintln(out, next)
 	}
-	if len(j.Moves) == 0 {
-		return nil
+	if len(j.Moves) > 0 {
+		fmt.Fprintln(out)
+		printMoves(out, j.Moves)
 	}
-	fmt.Fprintln(out)
-	return printMoves(out, j.Moves)
 }
 
 // next returns a hint at the usual next step after a finished job, or "".
@@ -128,24 +122,20 @@ func (j *Job) next() string {
 		"'tiercel drain %[1]s --cancel' gives it new content again", j.worker())
 }
 
-func printMoves(out io.Writer, moves []api.Move) error {
-	t := cli.NewTable(out, "VOLUME\tFROM\tTO\tSIZE\tWHY")
-	for _, m := range moves {
-		fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.VolumeID, cmp.Or(m.FromName, m.From, "-"), cmp.Or(m.ToName, m.To, "-"),
+func printMoves(out io.Writer, moves []api.Move) {
+	for row, m := range cli.Table(out, "VOLUME\tFROM\tTO\tSIZE\tWHY", moves) {
+		row(m.VolumeID, cmp.Or(m.FromName, m.From, "-"), cmp.Or(m.ToName, m.To, "-"),
 			cli.Bytes(m.Bytes), m.Why)
 	}
-	return t.Flush()
 }
 
 // plan formats the result of a dry run.
 type plan api.Plan
 
-func (p *plan) print(out io.Writer) error {
+func (p *plan) print(out io.Writer) {
 	defer cli.PrintWarnings(out, p.Warnings)
 	if len(p.Plan) > 0 {
-		if err := printMoves(out, p.Plan); err != nil {
-			return err
-		}
+		printMoves(out, p.Plan)
 	}
 	if more := p.PlanItems - int64(len(p.Plan)); more > 0 {
 		fmt.Fprintf(out, "and %d more\n", more)
@@ -154,35 +144,34 @@ func (p *plan) print(out io.Writer) error {
 		fmt.Fprintln(out, "in the way: "+b)
 	}
 	if p.PlanItems == 0 {
-		_, err := fmt.Fprintln(out, "nothing would move")
-		return err
+		fmt.Fprintln(out, "nothing would move")
+		return
 	}
 	took := ""
 	if p.EstimateSeconds != nil {
 		took = ", in about " + cli.Seconds(*p.EstimateSeconds)
 	}
-	_, err := fmt.Fprintf(out, "%s planned, %s%s\n", cli.Count(p.PlanItems, "volume move"),
+	fmt.Fprintf(out, "%s planned, %s%s\n", cli.Count(p.PlanItems, "volume move"),
 		cli.Bytes(p.PlanBytes), took)
-	return err
 }
 
 // Started prints the answer of a request that starts a job, and watches that if asked to.
 func Started(c *cli.Call, w *Watch, answer tiercel.Started, err error) error {
 	j := (*Job)(answer.Job)
-	switch {
-	case err == nil && j != nil && w.On:
+	if err == nil && j != nil && w.On {
 		if !c.JSON {
 			cli.PrintWarnings(c, j.Warnings)
 		}
 		return Follow(c, w, j.JobID)
-	case err != nil || c.JSON:
-		return c.OrJSON(err)
-	case j != nil:
+	}
+	return c.ShowRaw(err, func() {
+		if j == nil {
+			(*plan)(answer.Plan).print(c)
+			return
+		}
 		fmt.Fprintf(c, "%s\n'tiercel jobs %s --watch' shows its progress\n", j.line(), j.JobID)
 		cli.PrintWarnings(c, j.Warnings)
-		return nil
-	}
-	return (*plan)(answer.Plan).print(c)
+	})
 }
 
 // Leaves describes the work that a job could not do, or returns "".

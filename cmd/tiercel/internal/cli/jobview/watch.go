@@ -9,7 +9,6 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/pflag"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cmd/tiercel/internal/cli"
 )
 
@@ -48,7 +47,7 @@ func followJobs(c *cli.Call, w *Watch, id string) error {
 	defer shown.finish()
 	var old []Job // ended before the watch began
 	for first := true; ; first = false {
-		jobs, err := readJobs(c, c.Conn, id)
+		jobs, err := readJobs(c, id)
 		if err != nil {
 			return err
 		}
@@ -86,21 +85,19 @@ func followJobs(c *cli.Call, w *Watch, id string) error {
 			return nil
 		}
 		shown.draw(open)
-		select {
-		case <-time.After(w.every):
-		case <-c.Context().Done():
-			return c.Context().Err()
+		if err := cli.Sleep(c.Context(), w.every); err != nil {
+			return err
 		}
 	}
 }
 
 // readJobs fetches one job, or all if id is empty.
-func readJobs(c *cli.Call, conn *tiercel.Client, id string) ([]Job, error) {
+func readJobs(c *cli.Call, id string) ([]Job, error) {
 	if id != "" {
-		one, err := conn.Job(c.Context(), id)
+		one, err := c.Conn.Job(c.Context(), id)
 		return []Job{Job(one)}, err
 	}
-	list, err := conn.Jobs(c.Context(), "", "")
+	list, err := c.Conn.Jobs(c.Context(), "", "")
 	return JobsOf(list.Jobs), err
 }
 
@@ -113,7 +110,7 @@ type watchView struct {
 
 func newWatchView(c *cli.Call) *watchView {
 	v := &watchView{c: c, lastPrinted: map[string]string{}}
-	if !c.Quiet && !v.c.JSON && cli.IsTerminal(c.Stderr) {
+	if !c.Quiet && !c.JSON && cli.IsTerminal(c.Stderr) {
 		v.bar = cli.NewProgressBar(c.Stderr, 1)
 	}
 	return v
@@ -129,14 +126,11 @@ func (v *watchView) job(j *Job) error {
 		return nil
 	}
 	v.lastPrinted[j.JobID] = line
-	if v.c.JSON {
-		return v.c.PrintJSON(j)
-	}
+
 	if v.bar != nil {
 		_ = v.bar.Clear()
 	}
-	_, err := fmt.Fprintln(v.c, line)
-	return err
+	return v.c.Result(j, nil, "%s\n", line)
 }
 
 // draw shows the sum of the jobs in one bar.

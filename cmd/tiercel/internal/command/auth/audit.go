@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 	"unicode"
 
@@ -19,9 +17,10 @@ import (
 
 func auditCommand() *cli.Command {
 	var (
-		o     auditFilter
-		since string
-		dirs  []string
+		filter audit.Filter
+		limit  int64
+		since  string
+		dirs   []string
 	)
 	cmd := cli.Local(&cli.Command{
 		Use:   "audit [--data-dir DIR…] [FILE…]",
@@ -40,10 +39,10 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
   tiercel audit --limit 0 --output json | jq -r '.lines[] | select(.status == 403) | .token'`,
 	}, func(c *cli.Call) (err error) {
 		files := c.Args
-		if o.most < 0 {
-			return cli.Usagef("--limit %d must not be negative", o.most)
+		if limit < 0 {
+			return cli.Usagef("--limit %d must not be negative", limit)
 		}
-		if o.filter.Since, err = parseSince(since, time.Now()); err != nil {
+		if filter.Since, err = parseSince(since, time.Now()); err != nil {
 			return cli.Usagef("--since: %w", err)
 		}
 		if len(files) > 0 && !c.Changed("data-dir") {
@@ -53,27 +52,24 @@ follow a log use tail -F on its files. Lines that cannot be read are left out an
 		if err != nil {
 			return err
 		}
-		if c.JSON {
-			return errors.Join(auditJSON(c, log, o), log.Close())
+		report, err := log.Survey(filter, limit)
+		if err == nil && c.JSON {
+			err = auditJSON(c, log, filter, report)
+		} else if err == nil {
+			err = auditTable(c, log, filter, report)
 		}
-		return errors.Join(auditTable(c, log, o), log.Close())
+		return errors.Join(err, log.Close())
 	})
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
 		"`DIR` of the node, or a copy of its audit directory; more than once for several nodes")
 	flags.StringVar(&since, "since", "", "only entries since `WHEN`: an age such as 1h or 7d, a time, or a day")
-	flags.StringVar(&o.filter.Action, "action", "",
+	flags.StringVar(&filter.Action, "action", "",
 		"only with `TEXT` in the action, such as drain, \"POST /quotas\" or \"reload tokens\"")
-	flags.StringVar(&o.filter.Outcome, "outcome", "",
+	flags.StringVar(&filter.Outcome, "outcome", "",
 		"only with this `OUTCOME`: done, or an error code such as unauthenticated or permission_denied")
-	flags.Int64VarP(&o.most, "limit", "n", 100, "the newest `N` lines; 0: all")
+	flags.Int64VarP(&limit, "limit", "n", 100, "the newest `N` lines; 0: all")
 	return cmd
-}
-
-// auditFilter selects the lines to show.
-type auditFilter struct {
-	filter audit.Filter
-	most   int64
 }
 
 // parseSince parses a past time or an age. An empty text gives the zero time.
@@ -82,12 +78,8 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	at, err := tokens.ParseTime(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, notNumber := strconv.ParseUint(days, 10, 16); notNumber == nil {
-			at, err = now.AddDate(0, 0, -int(n)), nil
-		}
-	} else if d, notDuration := time.ParseDuration(text); notDuration == nil && d >= 0 {
-		at, err = now.Add(-d), nil
+	if span, ok := cli.ParseSpan(text); ok && span >= 0 {
+		at, err = now.Add(-span), nil
 	}
 	if err != nil {
 		return at, fmt.Errorf("%w, nor a duration before now, such as 90m, 1h or 7d", err)
@@ -96,14 +88,10 @@ func parseSince(text string, now time.Time) (time.Time, error) {
 }
 
 // auditJSON streams the lines as one JSON object, without holding them in memory.
-func auditJSON(c *cli.Call, log *audit.Reader, o auditFilter) error {
-	report, err := log.Survey(o.filter, o.most)
-	if err != nil {
-		return err
-	}
+func auditJSON(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit.Report) error {
 	out := bufio.NewWriter(c)
 	before := "{\"lines\":["
-	err = log.Show(o.filter, report, func(line *httpapi.Action) error {
+	err := log.Show(filter, report, func(line *httpapi.Action) error {
 		text, err := json.Marshal(line)
 		if err != nil {
 			return err
@@ -123,11 +111,7 @@ func auditJSON(c *cli.Call, log *audit.Reader, o auditFilter) error {
 	return out.Flush()
 }
 
-func auditTable(c *cli.Call, log *audit.Reader, o auditFilter) error {
-	report, err := log.Survey(o.filter, o.most)
-	if err != nil {
-		return err
-	}
+func auditTable(c *cli.Call, log *audit.Reader, filter audit.Filter, report audit.Report) error {
 	out := bufio.NewWriter(c)
 	row := func(node, at, token, from, outcome, what string) error {
 		if report.Nodes > 1 || log.Dirs() > 1 {
@@ -136,9 +120,9 @@ func auditTable(c *cli.Call, log *audit.Reader, o auditFilter) error {
 		_, err := fmt.Fprintf(out, "%-20s  %-14s  %-21s  %-17s  %s\n", at, token, from, outcome, what)
 		return err
 	}
-	err = row("NODE", "TIME", "TOKEN", "FROM", "OUTCOME", "WHAT")
+	err := row("NODE", "TIME", "TOKEN", "FROM", "OUTCOME", "WHAT")
 	if err == nil {
-		err = log.Show(o.filter, report, func(l *httpapi.Action) error {
+		err = log.Show(filter, report, func(l *httpapi.Action) error {
 			return row(cmp.Or(l.Node, "-"), l.At.UTC().Format(time.RFC3339), cmp.Or(shown(l.Name), "-"),
 				cmp.Or(shown(l.Remote), "-"), shown(l.Outcome), auditWhat(l))
 		})

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -42,21 +41,14 @@ prints the names of the two files. Existing files are not overwritten.`,
 		Example: "  tiercel certs init-ca\n  tiercel certs init-ca --dir /secure/tiercel-certs",
 	}, func(c *cli.Call) error {
 		pair, err := certs.InitCA(dir, time.Now())
-		if err != nil {
-			return err
-		}
-		return printPair(c, pair)
+		return printPair(c, pair, err)
 	})
 	cmd.Flags().StringVar(&dir, "dir", defaultCertsDir, "`DIR` for the files")
 	return cmd
 }
 
 func nodeCertCommand() *cli.Command {
-	var (
-		r     certs.Request
-		names string
-	)
-	cmd := cli.Local(&cli.Command{
+	cmd := issueCommand(certs.Request{}, &cli.Command{
 		Use:   "node NAME",
 		Short: "Create the certificate of a node: NAME.crt and NAME.key",
 		Long: `Creates a certificate for a node, signed by the CA in --dir. --names are the host names
@@ -65,27 +57,13 @@ Existing files are overwritten only with --replace. A running server loads the n
 within seconds, without a restart.`,
 		Example: `  tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1
   tiercel certs node node-1 --names node-1.example,10.0.0.11,127.0.0.1 --replace`,
-	}, func(c *cli.Call) error {
-		r.Name = c.Args[0]
-		for name := range strings.SplitSeq(names, ",") {
-			if name = strings.TrimSpace(name); name != "" {
-				r.Names = append(r.Names, name)
-			}
-		}
-		return issueCertificate(c, r)
 	})
-	flags := cmd.Flags()
-	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
-	flags.StringVar(&names, "names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
-	flags.IntVar(&r.Days, "days", certs.NodeDays,
-		fmt.Sprintf("valid for `N` days, at most %d", certs.MaxNodeDays))
-	flags.BoolVar(&r.Replace, "replace", false, "renew an existing certificate")
+	cmd.Flags().String("names", "localhost,127.0.0.1,::1", "`HOST,…` by which the node is reached, without ports")
 	return cmd
 }
 
 func clientCertCommand() *cli.Command {
-	r := certs.Request{Client: true}
-	cmd := cli.Local(&cli.Command{
+	return issueCommand(certs.Request{Client: true}, &cli.Command{
 		Use:   "client NAME",
 		Short: "Create a certificate for clients of the API: NAME.crt and NAME.key",
 		Long: `Creates a certificate for clients of a server that runs with
@@ -93,9 +71,24 @@ func clientCertCommand() *cli.Command {
 what it may do. The certificate is not valid between nodes.`,
 		Example: `  tiercel certs client laptop
   tiercel status --server https://node-1.example:8880 --tls-ca ca.crt --tls-cert laptop.crt --tls-key laptop.key`,
-	}, func(c *cli.Call) error {
+	})
+}
+
+// issueCommand completes a command that issues a certificate like r.
+func issueCommand(r certs.Request, cmd *cli.Command) *cli.Command {
+	cli.Local(cmd, func(c *cli.Call) error {
 		r.Name = c.Args[0]
-		return issueCertificate(c, r)
+		names, _ := c.Flags().GetString("names") // only a node has them
+		for name := range strings.SplitSeq(names, ",") {
+			if name = strings.TrimSpace(name); name != "" {
+				r.Names = append(r.Names, name)
+			}
+		}
+		pair, err := certs.Issue(r, time.Now())
+		if model.CodeOf(err) == model.CodeInvalidArgument {
+			return cli.Usagef("%s", tiercel.Message(err))
+		}
+		return printPair(c, pair, err)
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&r.Dir, "dir", defaultCertsDir, "`DIR` of the authority, and for the files")
@@ -105,18 +98,6 @@ what it may do. The certificate is not valid between nodes.`,
 	return cmd
 }
 
-func issueCertificate(c *cli.Call, r certs.Request) error {
-	pair, err := certs.Issue(r, time.Now())
-	if model.CodeOf(err) == model.CodeInvalidArgument {
-		return cli.Usage(errors.New(tiercel.Message(err)))
-	}
-	if err != nil {
-		return err
-	}
-	return printPair(c, pair)
-}
-
-func printPair(c *cli.Call, pair certs.Pair) error {
-	return c.Result(map[string]any{"cert": pair.Cert, "key": pair.Key}, nil,
-		"%s\n%s\n", pair.Cert, pair.Key)
+func printPair(c *cli.Call, pair certs.Pair, err error) error {
+	return c.Result(map[string]any{"cert": pair.Cert, "key": pair.Key}, err, "%s\n%s\n", pair.Cert, pair.Key)
 }

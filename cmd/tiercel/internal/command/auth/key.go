@@ -3,7 +3,6 @@ package auth
 import (
 	"crypto/rand"
 	"errors"
-	"fmt"
 
 	"tiercel/cluster/access"
 	"tiercel/cmd/tiercel/internal/cli"
@@ -29,17 +28,16 @@ Without --auth-tokens the access key and the secret key are both tiercel-dev.`,
 }
 
 func createKeyCommand() *cli.Command {
-	var file string
 	var f entryFlags
 	var k access.Key
-	cmd := cli.Local(&cli.Command{
+	cmd := fileCommand(&cli.Command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
 		Short: "Create a key, add it to the file and show it",
 		Long: `Generates a random key pair, adds it to the file, which is created if needed, and prints two
 lines that set environment variables in a shell.`,
 		Example: `  tiercel key create --name backup --role read-write --tenant acme
   tiercel key create --name ci --role read-only --cluster --expires 90d --output json`,
-	}, func(c *cli.Call) error {
+	}, func(c *cli.Call, file string) error {
 		if err := f.complete(&k.Entry, "key"); err != nil {
 			return err
 		}
@@ -60,10 +58,8 @@ lines that set environment variables in a shell.`,
 			})
 		}
 		c.Notef("added %s to %s", k.Name, file)
-		_, err = fmt.Fprintf(c, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
-		return err
+		return c.Printf("AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", k.Access, k.Secret)
 	})
-	addTokenFile(cmd.Flags(), &file)
 	f.addTo(cmd.Flags(), &k.Entry, "key", "read-only, read-write or admin")
 	cmd.Flags().Lookup("cluster").Usage += ": the files of the default tenant"
 	return cmd
@@ -76,12 +72,11 @@ type shownKey struct {
 }
 
 func listKeysCommand() *cli.Command {
-	var file string
-	cmd := cli.Local(&cli.Command{
+	return fileCommand(&cli.Command{
 		Use: "list", Short: "Show the keys in a file, without their secrets",
 		Long:    "Shows the keys by name: their access keys, roles, what they are bound to and when they expire.",
 		Example: "  tiercel key list\n  tiercel key list --file /etc/tiercel/tokens.yaml --output json",
-	}, func(c *cli.Call) error {
+	}, func(c *cli.Call, file string) error {
 		table, err := tokens.Read(file)
 		if err != nil {
 			return err
@@ -93,29 +88,19 @@ func listKeysCommand() *cli.Command {
 			t.Name += " " + k.Access
 			plain = append(plain, t)
 		}
-		if c.JSON {
-			return c.PrintJSON(map[string]any{"keys": list})
-		}
-		return printTokens(c, plain)
+		return c.Show(map[string]any{"keys": list}, nil, func() { printTokens(c, plain) })
 	})
-	addTokenFile(cmd.Flags(), &file)
-	return cmd
 }
 
 func revokeKeyCommand() *cli.Command {
-	var file string
-	cmd := cli.Local(&cli.Command{
+	return fileCommand(&cli.Command{
 		Use: "revoke NAME", Short: "Remove a key from the file; servers that read it reject the key within seconds",
 		Long: "Removes the key of that name from the file. Each node reads its own copy: " +
 			"give the file to all of them.",
 		Example: "  tiercel key revoke backup",
-	}, func(c *cli.Call) error {
-		if err := tokens.RemoveKey(file, c.Args[0]); err != nil {
-			return err
-		}
-		return c.Result(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, nil,
+	}, func(c *cli.Call, file string) error {
+		err := tokens.RemoveKey(file, c.Args[0])
+		return c.Result(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, err,
 			"revoked %s in %s\n", c.Args[0], file)
 	})
-	addTokenFile(cmd.Flags(), &file)
-	return cmd
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,10 +18,10 @@ import (
 	"tiercel/cmd/tiercel/internal/tokens"
 )
 
-const accessList = "./tokens.yaml"
-
-func addTokenFile(flags *pflag.FlagSet, file *string) {
-	flags.StringVar(file, "file", accessList, "token `FILE`, as for 'tiercel server --auth-tokens'")
+// fileCommand completes a command that reads or edits the token file.
+func fileCommand(cmd *cli.Command, run func(c *cli.Call, file string) error) *cli.Command {
+	file := cmd.Flags().String("file", "./tokens.yaml", "token `FILE`, as for 'tiercel server --auth-tokens'")
+	return cli.Local(cmd, func(c *cli.Call) error { return run(c, *file) })
 }
 
 func tokenCommand() *cli.Command {
@@ -62,11 +61,10 @@ The format of the file, which allows no other fields:
 
 func createTokenCommand() *cli.Command {
 	var (
-		file string
-		e    access.Entry
-		f    entryFlags
+		e access.Entry
+		f entryFlags
 	)
-	cmd := cli.Local(&cli.Command{
+	cmd := fileCommand(&cli.Command{
 		Use:   "create --name NAME --role ROLE (--tenant TENANT | --cluster)",
 		Short: "Create a token, add its hash to the file and show it once",
 		Long: `Generates a random token, adds its hash to the file, which is created if needed, and prints
@@ -77,7 +75,7 @@ the rights of read-write.`,
 		Example: `  tiercel token create --name ops --role admin --cluster
   tiercel token create --name ci --role read-only --tenant acme --expires 2027-01-31
   TIERCEL_TOKEN=$(tiercel token create --name me --role read-write --tenant acme)`,
-	}, func(c *cli.Call) error {
+	}, func(c *cli.Call, file string) error {
 		if err := f.complete(&e, "token"); err != nil {
 			return err
 		}
@@ -104,10 +102,8 @@ the rights of read-write.`,
 		if remark := e.Warning(); remark != "" {
 			c.Notef("note: %s: %s", e.Name, remark)
 		}
-		_, err = fmt.Fprintln(c, secret)
-		return err
+		return c.Printf("%s\n", secret)
 	})
-	addTokenFile(cmd.Flags(), &file)
 	f.addTo(cmd.Flags(), &e, "token", "read-only, read-write, admin or link")
 	cli.CompleteFlag(cmd, "role", "read-only", "read-write", "admin", "link")
 	return cmd
@@ -145,12 +141,8 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	at, err := tokens.ParseTime(text)
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, notNumber := strconv.ParseUint(days, 10, 16); notNumber == nil {
-			at, err = now.AddDate(0, 0, int(n)), nil
-		}
-	} else if d, notDuration := time.ParseDuration(text); notDuration == nil {
-		at, err = now.Add(d), nil
+	if span, ok := cli.ParseSpan(text); ok {
+		at, err = now.Add(span), nil
 	}
 	if err != nil {
 		return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
@@ -184,14 +176,13 @@ func showToken(e *access.Entry) shownToken {
 }
 
 func listTokensCommand() *cli.Command {
-	var file string
-	cmd := cli.Local(&cli.Command{
+	return fileCommand(&cli.Command{
 		Use: "list", Short: "Check a token file and list its tokens",
 		Long: `Reads the file as a server would, reports all errors in it, and shows the
 tokens by name: their roles, what they are bound to and when they expire. It shows no
 secrets.`,
 		Example: "  tiercel token list\n  tiercel token list --file /etc/tiercel/tokens.yaml --output json",
-	}, func(c *cli.Call) error {
+	}, func(c *cli.Call, file string) error {
 		table, err := tokens.Read(file)
 		if err != nil {
 			return err
@@ -200,18 +191,12 @@ secrets.`,
 		for _, e := range table.Entries() {
 			list = append(list, showToken(&e))
 		}
-		if c.JSON {
-			return c.PrintJSON(map[string]any{"tokens": list})
-		}
-		return printTokens(c, list)
+		return c.Show(map[string]any{"tokens": list}, nil, func() { printTokens(c, list) })
 	})
-	addTokenFile(cmd.Flags(), &file)
-	return cmd
 }
 
-func printTokens(c *cli.Call, list []shownToken) error {
-	w := cli.NewTable(c, "NAME\tROLE\tBOUND TO\tEXPIRES")
-	for _, t := range list {
+func printTokens(c *cli.Call, list []shownToken) {
+	for row, t := range cli.Table(c, "NAME\tROLE\tBOUND TO\tEXPIRES", list) {
 		bound, expires := "the cluster", "never"
 		if t.Tenant != "" {
 			bound = "tenant " + t.Tenant
@@ -222,45 +207,31 @@ func printTokens(c *cli.Call, list []shownToken) error {
 		if t.Expired {
 			expires += ", over"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", t.Name, t.Role, bound, expires)
-	}
-	if err := w.Flush(); err != nil {
-		return err
+		row(t.Name, t.Role, bound, expires)
 	}
 	for _, t := range list {
 		if t.Remark != "" {
 			c.Notef("note: %s: %s", t.Name, t.Remark)
 		}
 	}
-	return nil
 }
 
 func revokeTokenCommand() *cli.Command {
-	var file string
-	cmd := cli.Local(&cli.Command{
+	return fileCommand(&cli.Command{
 		Use: "revoke NAME", Short: "Remove a token from the file; servers that read it reject the token within seconds",
 		Long: `Removes the token of that name from the file. Each node reads its own copy: give the file to
 all of them, or the token stays valid on nodes with the old file. A node's audit log records
 the reload ('tiercel audit --action "reload tokens"') and later uses of the token
 ('tiercel audit --outcome unauthenticated').`,
 		Example: "  tiercel token revoke trainer\n  tiercel token revoke trainer --file /etc/tiercel/tokens.yaml",
-	}, func(c *cli.Call) error {
-		if err := tokens.Remove(file, c.Args[0]); err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(map[string]any{"name": c.Args[0], "file": file, "revoked": true})
-		}
-		if _, err := fmt.Fprintf(c, "revoked %s in %s\n", c.Args[0], file); err != nil {
-			return err
-		}
-		c.Notef("note: nodes that read %s refuse it within seconds; "+
-			"give the file to those that read another copy. 'tiercel token list --file %s' shows who is left", file,
-			file)
-		return nil
+	}, func(c *cli.Call, file string) error {
+		err := tokens.Remove(file, c.Args[0])
+		return c.Show(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, err, func() {
+			fmt.Fprintf(c, "revoked %s in %s\n", c.Args[0], file)
+			c.Notef("note: nodes that read %s refuse it within seconds; give the file to those that read another "+
+				"copy. 'tiercel token list --file %[1]s' shows who is left", file)
+		})
 	})
-	addTokenFile(cmd.Flags(), &file)
-	return cmd
 }
 
 func hashTokenCommand() *cli.Command {
@@ -275,10 +246,6 @@ prints its hash, for token files that another tool writes.`,
 			return err
 		}
 		hash, err := access.HashOf(strings.TrimSpace(text))
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(c, hash)
-		return err
+		return c.Result(hash, err, "%s\n", hash)
 	})
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
 
 	"tiercel/cmd/tiercel/internal/cli"
@@ -14,24 +15,13 @@ func whoamiCommand() *cli.Command {
 		Example: "  tiercel whoami\n  tiercel whoami --output json",
 	}, func(c *cli.Call) error {
 		who, err := c.Conn.WhoAmI(c.Context())
-		if err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(who)
-		}
-		name, tenant, expires := who.Name, "none: the whole cluster", "never"
-		if !who.Authenticated {
-			name += ": this server asks for no token"
-		}
-		if who.Tenant != nil {
-			tenant = *who.Tenant
-		}
-		if who.ExpiresAt != nil {
-			expires = string(*who.ExpiresAt)
-		}
-		_, err = fmt.Fprintf(c, "name     %s\nrole     %s\ntenant   %s\nexpires  %s\n",
-			name, who.Role, tenant, expires)
-		return err
+		return c.Show(who, err, func() {
+			name := who.Name
+			if !who.Authenticated {
+				name += ": this server asks for no token"
+			}
+			fmt.Fprintf(c, "name     %s\nrole     %s\ntenant   %s\nexpires  %s\n", name, who.Role,
+				cmp.Or(cli.Text(who.Tenant), "none: the whole cluster"), cmp.Or(cli.Text(who.ExpiresAt), "never"))
+		})
 	})
 }

@@ -34,10 +34,7 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 		Example: `  tiercel backup /backups/catalog-2026-12-31
   tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
 	}, func(c *cli.Call) error {
-		made, err := backup(c, c.Conn, c.Args[0])
-		if err != nil {
-			return err
-		}
+		made, err := backup(c, c.Args[0])
 		result := map[string]any{
 			"file": c.Args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,
 			"bytes": made.Bytes, "id": nil, "restorable_until": nil,
@@ -49,7 +46,7 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",
 				made.RestorableUntil, made.ID)
 		}
-		return c.Result(result, nil, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
+		return c.Result(result, err, "%s: the catalog of cluster %s at log index %d, generation %d, %s\n%s\n",
 			c.Args[0], made.ClusterID, made.Index, made.Generation, cli.Bytes(made.Bytes), pin)
 	}, listBackupsCommand(), releaseBackupCommand())
 }
@@ -64,21 +61,17 @@ they pin. To write a backup to a file named ls, give ./ls.`,
 		Example: "  tiercel backup ls",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Backups(c.Context())
-		if err != nil {
-			return err
+		if err != nil || c.JSON || len(list.Backups) == 0 {
+			return c.Result(list, err, "No backup is pinned; 'tiercel backup FILE' makes one.\n")
 		}
-		if len(list.Backups) == 0 || c.JSON {
-			return c.Result(list, nil, "No backup is pinned; 'tiercel backup FILE' makes one.\n")
-		}
-		t := cli.NewTable(c, "ID\tLOG INDEX\tRESTORABLE UNTIL")
-		for _, b := range list.Backups {
+		for row, b := range cli.Table(c, "ID\tLOG INDEX\tRESTORABLE UNTIL", list.Backups) {
 			index := "in progress"
 			if b.Index != 0 {
 				index = strconv.FormatUint(b.Index, 10)
 			}
-			fmt.Fprintf(t, "%d\t%s\t%s\n", b.ID, index, cmp.Or(cli.Text(b.RestorableUntil), "-"))
+			row(b.ID, index, cmp.Or(cli.Text(b.RestorableUntil), "-"))
 		}
-		return t.Flush()
+		return nil
 	})
 }
 
@@ -95,17 +88,15 @@ files unreadable, even files that have not changed. 'tiercel backup ls' shows th
 		if err != nil {
 			return cli.Usagef("%q is not the id of a backup; 'tiercel backup ls' shows them", c.Args[0])
 		}
-		if err := c.Conn.ReleaseBackup(c.Context(), id); err != nil {
-			return err
-		}
-		return c.Result(map[string]uint64{"id": id}, nil, "released backup %d\n", id)
+		err = c.Conn.ReleaseBackup(c.Context(), id)
+		return c.Result(map[string]uint64{"id": id}, err, "released backup %d\n", id)
 	})
 }
 
 // backup downloads the catalog and reads it back. Only then does the file get its name.
-func backup(c *cli.Call, conn *tiercel.Client, target string) (made tiercel.Backup, err error) {
+func backup(c *cli.Call, target string) (made tiercel.Backup, err error) {
 	err = atomicfile.Write(target, func(f *os.File) (err error) {
-		if made, err = conn.Backup(c.Context(), partial{f}, func(int64) {}); err != nil {
+		if made, err = c.Conn.Backup(c.Context(), partial{f}, func(int64) {}); err != nil {
 			return err
 		}
 		file, err := fileOf(f.Name())

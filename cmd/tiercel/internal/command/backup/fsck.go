@@ -35,10 +35,10 @@ are normal: deletes and replacements leave them behind.`,
 		}
 		report, err := fsck.Check(c.Context(), dir, fsck.Options{Jobs: c.Jobs, Quick: quick, Watch: watch})
 		stop()
-		if err != nil {
-			return err
+		if err = c.Show(report, err, func() { printFsck(c, report) }); err == nil && !report.Clean() {
+			return cli.ErrReported
 		}
-		return reportFsck(c, report)
+		return err
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the node")
@@ -48,27 +48,16 @@ are normal: deletes and replacements leave them behind.`,
 	return cmd
 }
 
-// reportFsck prints a report; the error is cli.ErrReported unless all is well.
-func reportFsck(c *cli.Call, r *fsck.Report) error {
-	if c.JSON {
-		if err := c.PrintJSON(r); err != nil {
-			return err
-		}
-	} else {
-		for _, p := range r.Problems {
-			fmt.Fprintln(c, p)
-		}
-		if more := r.ProblemsCounted - int64(len(r.Problems)); more > 0 {
-			fmt.Fprintf(c, "and %d more problems\n", more)
-		}
-		if !c.Quiet {
-			fsckTable(c, r)
-		}
+func printFsck(c *cli.Call, r *fsck.Report) {
+	for _, p := range r.Problems {
+		fmt.Fprintln(c, p)
 	}
-	if !r.Clean() {
-		return cli.ErrReported
+	if more := r.ProblemsCounted - int64(len(r.Problems)); more > 0 {
+		fmt.Fprintf(c, "and %d more problems\n", more)
 	}
-	return nil
+	if !c.Quiet {
+		fsckTable(c, r)
+	}
 }
 
 func fsckCatalog(r *fsck.Report) string {

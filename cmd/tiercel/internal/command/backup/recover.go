@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"crypto/rand"
-	"fmt"
 	"os"
 	"slices"
 	"time"
@@ -147,8 +146,8 @@ func recoverModes(worker bool, export string, yes bool, imports []string, catalo
 
 // runRecovery calls run, with the named backup if there is one. It writes the audit logs and prints the report.
 func runRecovery(
-	c *cli.Call,
-	command string, run func(recovery.Options) (*recovery.Report, error), opt recovery.Options, backup string,
+	c *cli.Call, command string, run func(recovery.Options) (*recovery.Report, error),
+	opt recovery.Options, backup string,
 ) (err error) {
 	if backup != "" {
 		if opt.Backup, err = backupFile(command, backup); err != nil {
@@ -176,9 +175,5 @@ func exportPieces(c *cli.Call, opt recovery.Options, target string) error {
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(c, "%s: %s of checkpoint and journal\n", target, cli.Count(count, "piece"))
-	return err
+	return c.Result(count, err, "%s: %s of checkpoint and journal\n", target, cli.Count(count, "piece"))
 }

@@ -20,7 +20,7 @@ func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 	row := cli.RowPrinter(c, 11)
 	row("cluster", "%s", r.ClusterID)
 	if r.Generation != 0 {
-		reportCatalog(c, r, row)
+		reportCatalog(r, row)
 	}
 	for _, d := range r.Dirs {
 		what := "a worker that holds no log"
@@ -52,7 +52,7 @@ func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 	return nil
 }
 
-func reportCatalog(c *cli.Call, r *recovery.Report, row func(name, format string, args ...any)) {
+func reportCatalog(r *recovery.Report, row func(name, format string, args ...any)) {
 	source := "checkpoint"
 	if r.Backup {
 		source = "backup"
@@ -86,10 +86,7 @@ func countedFiles(files int64, tenants int, bytes, own int64) string {
 }
 
 func absent(r *recovery.Report) string {
-	shown := make([]string, 0, shownWorkers)
-	for _, node := range r.Absent[:min(shownWorkers, len(r.Absent))] {
-		shown = append(shown, string(node))
-	}
+	shown := cli.Strings(r.Absent[:min(shownWorkers, len(r.Absent))])
 	if more := len(r.Absent) - len(shown); more > 0 {
 		shown = append(shown, fmt.Sprintf("and %d more", more))
 	}
@@ -105,7 +102,7 @@ func dirNames(dirs []recovery.DirReport) string {
 	if len(all) < 2 {
 		return strings.Join(all, "")
 	}
-	return strings.Join(all[:len(all)-1], ", ") + " and " + all[len(all)-1] + " (in any order)"
+	return cli.List(all, "and") + " (in any order)"
 }
 
 // neverAgain is the last step wherever workers of the catalog may be gone.

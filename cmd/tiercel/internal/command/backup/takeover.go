@@ -51,11 +51,7 @@ as a new node.`,
 		if yes {
 			acted(c, dir, t.Node, "takeover", takeoverDone(t), nil)
 		}
-		if c.JSON {
-			return c.PrintJSON(takeoverJSON(t, yes))
-		}
-		printTakeover(c, t, yes)
-		return nil
+		return c.Show(takeoverJSON(t, yes), nil, func() { printTakeover(c, t, yes) })
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
@@ -106,7 +102,7 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 		row("last write", "%s, by the clock of the node that took it", t.LastWritten.UTC().Format(time.RFC3339))
 	}
 	row("left behind", "%s: gone for good, with the data that only they hold", cli.Count(len(t.Superseded), "member"))
-	takeoverCosts(c, t, done, row)
+	takeoverCosts(t, done, row)
 	if done {
 		row("done", "fork %s; start the node now", t.Fork)
 		return
@@ -115,7 +111,7 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 }
 
 // takeoverCosts prints which data a takeover gives up, and how to keep it.
-func takeoverCosts(c *cli.Call, t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
+func takeoverCosts(t *actors.Takeover, done bool, row func(name, format string, args ...any)) {
 	switch {
 	case t.Left == nil:
 		row("", "the amount cannot be determined: %s", t.LeftUnknown)

@@ -49,13 +49,10 @@ were at one moment, regardless of concurrent writes.`,
 		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1],
 			transfer.GetOptions{Past: chosen, Jobs: c.Jobs, Fsync: fsync, Progress: progress, Stdout: c.Stdout})
 		stop()
-		if err != nil {
-			return err
-		}
 		if c.Args[1] == "-" {
 			c.Quiet = true // standard output carries only the file
 		}
-		return report(c, "fetched", true, sum)
+		return report(c, "fetched", true, sum, err)
 	})
 	cli.AddJobs(cmd.Flags())
 	past.addTo(cmd.Flags())

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -41,19 +40,16 @@ func listLifecycle(c *cli.Call) (err error) {
 		}
 	}
 	list, err := c.Conn.Lifecycle(c.Context(), prefix)
-	if err != nil {
-		return err
-	}
-	if len(list.Rules) == 0 || c.JSON {
-		return c.Result(list, nil,
+	if err != nil || c.JSON || len(list.Rules) == 0 {
+		return c.Result(list, err,
+
 			"The tenant %s has no lifecycle rules under %s; see 'tiercel lifecycle set --help'.\n", list.Tenant,
 			prefixArgument(cmp.Or(prefix, "/")))
 	}
-	t := cli.NewTable(c, "TENANT\tPREFIX\tACTIONS")
-	for _, rule := range list.Rules {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", list.Tenant, prefixArgument(rule.Prefix), ruleActions(rule))
+	for row, rule := range cli.Table(c, "TENANT\tPREFIX\tACTIONS", list.Rules) {
+		row(list.Tenant, prefixArgument(rule.Prefix), ruleActions(rule))
 	}
-	return t.Flush()
+	return nil
 }
 
 func setLifecycleCommand() *cli.Command {
@@ -89,16 +85,10 @@ from when it was stored at its path. Time during which the cluster is stopped do
 		}
 		if dryRun {
 			effect, err := c.Conn.LifecycleEffect(c.Context(), rule)
-			if err != nil {
-				return err
-			}
-			return c.Result(effect, nil, "%s%s", summary, effectTable(effect))
+			return c.Result(effect, err, "%s%s", summary, effectTable(effect))
 		}
 		rules, err := c.Conn.SetLifecycle(c.Context(), rule)
-		if err != nil {
-			return err
-		}
-		return c.Result(rules, nil, "%s", summary)
+		return c.Result(rules, err, "%s", summary)
 	})
 	flags.addTo(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the files that would be affected")
@@ -130,15 +120,10 @@ then apply to its files; --dry-run shows their effect.
 		}
 		if dryRun {
 			effect, err := c.Conn.RemoveLifecycleEffect(c.Context(), prefix)
-			if err != nil {
-				return err
-			}
-			return c.Result(effect, nil, "%s", effectTable(effect))
+			return c.Result(effect, err, "%s", effectTable(effect))
 		}
-		if err := c.Conn.RemoveLifecycle(c.Context(), prefix); err != nil {
-			return err
-		}
-		return c.Result(old, nil, "removed the rule of %s: %s\n", prefixArgument(prefix), ruleActions(*old))
+		err = c.Conn.RemoveLifecycle(c.Context(), prefix)
+		return c.Result(old, err, "removed the rule of %s: %s\n", prefixArgument(prefix), ruleActions(*old))
 	})
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only count the files that the remaining rules would affect")
 	return cmd
@@ -196,7 +181,7 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	rule.Prefix, err = rulePrefix(arg)
 	given := c.Changed
 	age := func(flag, text string) uint64 {
-		span, ok := parseSpan(text)
+		span, ok := cli.ParseSpan(text)
 		if given(flag) && (!ok || span < time.Second) {
 			err = cmp.Or(err,
 				cli.Usagef("--%s %q is not a duration of a second or more; write for example 12h or 30d", flag, text))
@@ -244,13 +229,13 @@ func ruleActions(r api.LifecycleRule) string {
 	return cmp.Or(strings.Join(actions, ", "), "none (disabled through S3)")
 }
 
-// spanText formats seconds as parseSpan reads them, in the largest unit that is exact. 0 is "forever".
+// spanText formats seconds as cli.ParseSpan reads them, in the largest unit that is exact. 0 is "forever".
 func spanText(seconds uint64) string {
 	switch span := time.Duration(seconds) * time.Second; {
 	case span == 0:
 		return "forever"
-	case span%day == 0:
-		return fmt.Sprintf("%dd", span/day)
+	case span%cli.Day == 0:
+		return fmt.Sprintf("%dd", span/cli.Day)
 	case span%time.Hour == 0:
 		return fmt.Sprintf("%dh", span/time.Hour)
 	case span%time.Minute == 0:
@@ -271,16 +256,4 @@ func effectTable(e api.LifecycleEffect) string {
 	row("evictable", "file", e.Evictable)
 	row("remove now", "old version", e.Versions)
 	return b.String() + "Dry run: nothing was changed.\n"
-}
-
-const day = 24 * time.Hour
-
-// parseSpan reads a positive length of time, such as 90s, 12h or 30d.
-func parseSpan(text string) (time.Duration, bool) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseUint(days, 10, 16)
-		return time.Duration(n) * day, err == nil && n > 0
-	}
-	span, err := time.ParseDuration(text)
-	return span, err == nil && span > 0
 }

@@ -22,13 +22,7 @@ deleted: the locked version stays as an old version. 'tiercel versioning ls' sho
 		Example: `  tiercel lock enable /audit --mode compliance --for 365d
   tiercel lock hold /audit/2026.log
   tiercel lock`,
-	}, func(c *cli.Call) error {
-		rules, err := c.Conn.Versioning(c.Context())
-		if err != nil {
-			return err
-		}
-		return printRules(c, rules)
-	}, enableLockCommand(), retainCommand(), holdCommand(true, &cli.Command{
+	}, listRules, enableLockCommand(), retainCommand(), holdCommand(true, &cli.Command{
 		Use:     "hold PATH",
 		Short:   "Put a legal hold on a version",
 		Long:    "A version under a legal hold cannot be deleted until 'tiercel lock release'.",
@@ -51,7 +45,7 @@ directory has files or versions. With --mode and --for, each new version gets th
 Without them, new versions get none. Existing versions keep their locks.`,
 		Example: "  tiercel lock enable /audit --mode governance --for 30d",
 	}, func(c *cli.Call) error {
-		span, ok := parseSpan(period)
+		span, ok := cli.ParseSpan(period)
 		switch {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
@@ -65,10 +59,7 @@ Without them, new versions get none. Existing versions keep their locks.`,
 				ObjectLock: true, DefaultRetentionMode: mode, DefaultRetentionSeconds: uint64(span.Seconds()),
 			},
 		})
-		if err != nil {
-			return err
-		}
-		return printRules(c, rules)
+		return printRules(c, rules, err)
 	})
 	cmd.Flags().StringVar(&mode, "mode", "", "`MODE` of the default retention: governance or compliance")
 	cmd.Flags().StringVar(&period, "for", "", "`TIME` for which each new version is retained: 12h, 30d")
@@ -92,7 +83,7 @@ or remove it (--mode none), with --bypass-governance. Nobody can do that to a co
   tiercel lock retain /audit/2026.log --version 134 --mode compliance --until 2040-01-01T00:00:00Z`,
 	}, func(c *cli.Call) error {
 		date, err := time.Parse(time.RFC3339, until)
-		if span, ok := parseSpan(until); ok {
+		if span, ok := cli.ParseSpan(until); ok && span > 0 {
 			date, err = time.Now().Add(span), nil
 		}
 		switch {
@@ -123,10 +114,8 @@ func changeLock(c *cli.Call, path string, change api.LockChange, bypass bool) er
 	if change.Path = path; model.CheckStoredPath(path) != nil {
 		return cli.Usagef("%q is not the path of a file", path)
 	}
-	if err := c.Conn.SetLock(c.Context(), change, bypass); err != nil {
-		return err
-	}
-	return c.Result(change, nil, "changed the lock of %s\n", path)
+	err := c.Conn.SetLock(c.Context(), change, bypass)
+	return c.Result(change, err, "changed the lock of %s\n", path)
 }
 
 // lockText returns what follows the path of a version in a listing.

@@ -1,9 +1,6 @@
 package files
 
 import (
-	"bufio"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -36,16 +33,18 @@ for a file, {"prefix":…} for a directory.`,
 		if limit < 0 {
 			return cli.Usagef("--limit %d must not be negative", limit)
 		}
-		l := lister{conn: c.Conn, long: long, json: c.JSON, limit: limit, out: bufio.NewWriter(c)}
-		path := "/"
-		if len(c.Args) == 1 {
-			path = c.Args[0]
-		}
-		entries, err := l.choose(c, path, recursive)
+		entries, err := listEntries(c, append(c.Args, "/")[0], recursive)
 		if err != nil {
 			return err
 		}
-		return errors.Join(l.print(entries), l.out.Flush())
+		header := ""
+		if long {
+			header = fmt.Sprintf(longFormat, "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
+		}
+		_, err = cli.Stream(c, entries, limit, header, func(e tiercel.Entry) (any, string) {
+			return formatEntry(e, long && !c.JSON)
+		})
+		return err
 	})
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show tier, size, time and version")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "everything below, not only the next level")
@@ -54,17 +53,10 @@ for a file, {"prefix":…} for a directory.`,
 }
 
 // longFormat is a line of ls -l. The widths are fixed, because entries are printed as they arrive.
-const longFormat = "%-4v %14v  %-19v %10v  %s"
+const longFormat = "%-4v %14v  %-19v %10v  %s\n"
 
-type lister struct {
-	conn       *tiercel.Client
-	out        *bufio.Writer
-	long, json bool
-	limit      int64
-}
-
-// choose finds what path means and returns its entries.
-func (l *lister) choose(c *cli.Call, path string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
+// listEntries returns the entries of a file, a directory or a prefix.
+func listEntries(c *cli.Call, path string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
 	prefix, starred := strings.CutSuffix(path, "*")
 	if err := model.CheckStoredPrefix(prefix); err != nil || prefix == "" {
 		return nil, fmt.Errorf("%w: %q is not a path: it must start with / and have no empty, . or .. part",
@@ -75,13 +67,13 @@ func (l *lister) choose(c *cli.Call, path string, recursive bool) (iter.Seq2[tie
 		delimiter = ""
 	}
 	if starred || strings.HasSuffix(prefix, "/") {
-		return l.conn.List(c.Context(), prefix, delimiter), nil
+		return c.Conn.List(c.Context(), prefix, delimiter), nil
 	}
-	file, found, err := l.conn.Find(c.Context(), prefix)
+	file, found, err := c.Conn.Find(c.Context(), prefix)
 	if err != nil {
 		return nil, err
 	}
-	below := l.conn.List(c.Context(), prefix+"/", delimiter)
+	below := c.Conn.List(c.Context(), prefix+"/", delimiter)
 	return func(yield func(tiercel.Entry, error) bool) {
 		if found && !yield(tiercel.Entry{File: file}, nil) {
 			return
@@ -100,43 +92,15 @@ func (l *lister) choose(c *cli.Call, path string, recursive bool) (iter.Seq2[tie
 	}, nil
 }
 
-// print writes entries as they come.
-func (l *lister) print(entries iter.Seq2[tiercel.Entry, error]) error {
-	n := int64(0)
-	for e, err := range entries {
-		if err != nil {
-			return err
-		}
-		if n == 0 && l.long && !l.json {
-			fmt.Fprintf(l.out, longFormat+"\n", "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
-		}
-		if err := l.line(e); err != nil {
-			return fmt.Errorf("cannot write the listing: %w", err)
-		}
-		if n++; n == l.limit {
-			break
-		}
+func formatEntry(e tiercel.Entry, long bool) (any, string) {
+	switch f := e.File; {
+	case e.Prefix != "" && long:
+		return nil, fmt.Sprintf(longFormat, "-", "-", "-", "-", e.Prefix)
+	case e.Prefix != "":
+		return map[string]string{"prefix": e.Prefix}, e.Prefix + "\n"
+	case long:
+		return nil, fmt.Sprintf(longFormat, f.Tier, f.SizeBytes, f.ModifiedAt.Time().UTC().Format(time.DateTime),
+			f.Version, f.Path)
 	}
-	return nil
-}
-
-func (l *lister) line(e tiercel.Entry) error {
-	switch {
-	case l.json && e.Prefix != "":
-		return json.NewEncoder(l.out).Encode(map[string]string{"prefix": e.Prefix})
-	case l.json:
-		return json.NewEncoder(l.out).Encode(e.File)
-	}
-	name := e.Prefix + e.File.Path
-	if l.long {
-		facts := []any{"-", "-", "-", "-"}
-		if e.Prefix == "" {
-			facts = []any{
-				e.File.Tier, e.File.SizeBytes, e.File.ModifiedAt.Time().UTC().Format(time.DateTime), e.File.Version,
-			}
-		}
-		name = fmt.Sprintf(longFormat, append(facts, name)...)
-	}
-	_, err := fmt.Fprintln(l.out, name)
-	return err
+	return e.File, e.File.Path + "\n"
 }

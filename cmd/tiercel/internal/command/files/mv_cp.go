@@ -30,14 +30,11 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
 	}, func(c *cli.Call) error {
 		o.Jobs = c.Jobs
 		sum, err := transfer.Relocate(c.Context(), c.Conn, c.Args[0], c.Args[1], o)
-		if err != nil {
-			return err
-		}
 		if !o.Overwrite && !c.JSON &&
 			slices.ContainsFunc(sum.Failed, func(f transfer.Failure) bool { return f.Code == model.CodeConflict }) {
-			defer fmt.Fprintln(c.Stderr, "tiercel: --overwrite replaces what is at TO")
+			defer c.Note("--overwrite replaces existing files at TO")
 		}
-		return report(c, past, false, sum)
+		return report(c, past, false, sum, err)
 	})
 	cli.AddJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below FROM")

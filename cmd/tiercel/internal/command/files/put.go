@@ -1,6 +1,7 @@
 package files
 
 import (
+	"regexp"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -10,10 +11,9 @@ import (
 
 func putCommand() *cli.Command {
 	var (
-		tier   string
-		meta   []string
-		follow bool
-		force  bool
+		o    transfer.PutOptions
+		tier string
+		meta []string
 	)
 	cmd := cli.Tenant(&cli.Command{
 		Use:   "put SRC… DST",
@@ -40,7 +40,7 @@ name.`,
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
   pg_dump mydb | tiercel put - /projects/backup.sql --tier 1 --meta host=db1`,
 	}, func(c *cli.Call) (err error) {
-		o := transfer.PutOptions{Jobs: c.Jobs, Follow: follow, Force: force, Stdin: c.Stdin}
+		o.Jobs, o.Stdin = c.Jobs, c.Stdin
 		if o.Tier, err = cli.ParseTier(tier); err != nil {
 			return err
 		}
@@ -51,20 +51,19 @@ name.`,
 		o.Progress = progress
 		sum, err := transfer.Put(c.Context(), c.Conn, c.Args[:len(c.Args)-1], c.Args[len(c.Args)-1], o)
 		stop()
-		if err != nil {
-			return err
-		}
-		return report(c, "stored", true, sum)
+		return report(c, "stored", true, sum, err)
 	})
 	flags := cmd.Flags()
 	cli.AddJobs(flags)
 	flags.StringVar(&tier, "tier", "",
 		"`TIER` of the files: 1 or critical, 2 or important, 3 or rebuildable (default: by path)")
 	flags.StringArrayVar(&meta, "meta", nil, "`NAME=VALUE` kept with every file; may be repeated")
-	flags.BoolVar(&follow, "follow", false, "store what symlinks point to")
-	flags.BoolVar(&force, "force", false, "send unchanged files, too")
+	flags.BoolVar(&o.Follow, "follow", false, "store what symlinks point to")
+	flags.BoolVar(&o.Force, "force", false, "send unchanged files, too")
 	return cmd
 }
+
+var metaName = regexp.MustCompile(`^[\w-]+$`)
 
 // parseMeta reads name=value pairs within the limits of the API.
 func parseMeta(pairs []string) (map[string]string, error) {
@@ -72,7 +71,7 @@ func parseMeta(pairs []string) (map[string]string, error) {
 	total := 0
 	for _, pair := range pairs {
 		name, value, ok := strings.Cut(pair, "=")
-		if !ok || !isMetaName(name) {
+		if !ok || !metaName.MatchString(name) {
 			return nil, cli.Usagef("--meta %q is not NAME=VALUE with a name of letters, digits, - and _", pair)
 		}
 		if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
@@ -90,10 +89,4 @@ func parseMeta(pairs []string) (map[string]string, error) {
 			model.MaxMetaBytes)
 	}
 	return meta, nil
-}
-
-func isMetaName(name string) bool {
-	return name != "" && !strings.ContainsFunc(name, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '_'
-	})
 }

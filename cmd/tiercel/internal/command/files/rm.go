@@ -17,10 +17,7 @@ a failure unless --force is given; the others are deleted all the same.`,
 	}, func(c *cli.Call) error {
 		o.Jobs = c.Jobs
 		sum, err := transfer.Remove(c.Context(), c.Conn, c.Args, o)
-		if err != nil {
-			return err
-		}
-		return report(c, "deleted", false, sum)
+		return report(c, "deleted", false, sum, err)
 	})
 	cli.AddJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below each PATH too")

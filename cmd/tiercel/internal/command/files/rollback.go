@@ -78,8 +78,7 @@ func printRollback(c *cli.Call, steps []api.VersionRef, outcome string) error {
 			fmt.Fprintf(c, "restore  %s to version %d\n", step.Path, step.Version)
 		}
 	}
-	_, err := fmt.Fprintf(c, "%s %s\n", cli.Count(len(steps), "file"), outcome)
-	return err
+	return c.Printf("%s %s\n", cli.Count(len(steps), "file"), outcome)
 }
 
 // pastFlags are --at and --version.
@@ -112,7 +111,7 @@ func (p *pastFlags) read(c *cli.Call) (transfer.Past, error) {
 		return transfer.Past{At: tiercel.Now}, nil
 	}
 	at, err := time.Parse(time.RFC3339, p.at)
-	if ago, ok := parseSpan(p.at); ok {
+	if ago, ok := cli.ParseSpan(p.at); ok && ago > 0 {
 		at, err = time.Now().Add(-ago), nil
 	}
 	if err != nil {

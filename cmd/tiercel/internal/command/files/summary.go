@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -14,34 +15,28 @@ const maxShown = 50
 
 // report prints the summary of a transfer, and returns cli.ErrReported if anything failed. action is in the past
 // tense: "stored". moved adds bytes and speed.
-func report(c *cli.Call, action string, moved bool, s transfer.Summary) error {
+func report(c *cli.Call, action string, moved bool, s transfer.Summary, err error) error {
+	if err != nil {
+		return err
+	}
 	if !c.JSON { // the JSON result includes the failures
 		showFailures(c, s)
 	}
 	if !c.Quiet {
 		notes(c, s)
 	}
-	var err error
-	if c.JSON {
-		err = c.PrintJSON(s)
-	} else if !c.Quiet {
-		_, err = fmt.Fprintln(c, sentence(action, moved, s))
+	if c.Quiet && !c.JSON {
+		return outcomeOf(s)
 	}
-	if err != nil {
-		return fmt.Errorf("cannot write the result: %w", err)
-	}
-	return outcomeOf(s)
+	return cmp.Or(c.Result(s, nil, "%s\n", sentence(action, moved, s)), outcomeOf(s))
 }
 
 func showFailures(c *cli.Call, s transfer.Summary) {
-	for i, f := range s.Failed {
-		if i == maxShown {
-			break
-		}
-		fmt.Fprintf(c.Stderr, "tiercel: %s: %s\n", f.Path, f.Error)
+	for _, f := range s.Failed[:min(len(s.Failed), maxShown)] {
+		c.Notef("%s: %s", f.Path, f.Error)
 	}
 	if more := s.FailedFiles - int64(min(len(s.Failed), maxShown)); more > 0 && s.Stopped == "" {
-		fmt.Fprintf(c.Stderr, "tiercel: and %d more failed\n", more)
+		c.Notef("and %d more failed", more)
 	}
 	if s.Stopped != "" {
 		c.Note(s.Stopped)
@@ -64,15 +59,13 @@ func outcomeOf(s transfer.Summary) error {
 
 func notes(c *cli.Call, s transfer.Summary) {
 	for _, note := range s.Notes {
-		fmt.Fprintln(c.Stderr, "tiercel: "+note)
+		c.Note(note)
 	}
 	if s.SkippedSymlinks > 0 {
-		fmt.Fprintf(c.Stderr,
-			"tiercel: skipped %s; --follow stores what they point to\n", cli.Count(s.SkippedSymlinks, "symlink"))
+		c.Notef("skipped %s; --follow stores what they point to", cli.Count(s.SkippedSymlinks, "symlink"))
 	}
 	if s.SkippedSpecial > 0 {
-		fmt.Fprintf(c.Stderr,
-			"tiercel: skipped %s (pipes, sockets, devices)\n", cli.Count(s.SkippedSpecial, "special file"))
+		c.Notef("skipped %s (pipes, sockets, devices)", cli.Count(s.SkippedSpecial, "special file"))
 	}
 }
 

@@ -1,8 +1,6 @@
 package files
 
 import (
-	"fmt"
-
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi/api"
 )
@@ -21,28 +19,18 @@ is removed (the setting uploads.expire_after_seconds). S3 clients list their own
 		Long:    "Deletes the parts of an unfinished upload. A file that exists at its path stays as it is.",
 		Example: "  tiercel uploads abort up0123456789abcdef0123456789abcdef-131",
 	}, func(c *cli.Call) error {
-		if err := c.Conn.AbortUpload(c.Context(), c.Args[0]); err != nil {
-			return err
-		}
-		return c.Result(map[string]string{"aborted": c.Args[0]}, nil, "aborted %s\n", c.Args[0])
+		err := c.Conn.AbortUpload(c.Context(), c.Args[0])
+		return c.Result(map[string]string{"aborted": c.Args[0]}, err, "aborted %s\n", c.Args[0])
 	}))
 }
 
 func listUploads(c *cli.Call) error {
 	uploads, err := cli.Collect(c.Conn.Uploads(c.Context()))
-	if err != nil {
-		return err
+	if err != nil || c.JSON || len(uploads) == 0 {
+		return c.Result(api.UploadList{Uploads: uploads}, err, "no uploads are in progress\n")
 	}
-	if c.JSON {
-		return c.PrintJSON(api.UploadList{Uploads: uploads})
+	for row, u := range cli.Table(c, "UPLOAD\tSTARTED\tARRIVED\tPATH", uploads) {
+		row(u.UploadID, u.StartedAt, cli.Bytes(u.SizeBytes), u.Path)
 	}
-	if len(uploads) == 0 {
-		_, err := fmt.Fprintln(c, "no upload is under way")
-		return err
-	}
-	t := cli.NewTable(c, "UPLOAD\tSTARTED\tARRIVED\tPATH")
-	for _, u := range uploads {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", u.UploadID, u.StartedAt, cli.Bytes(u.SizeBytes), u.Path)
-	}
-	return t.Flush()
+	return nil
 }

@@ -1,12 +1,8 @@
 package files
 
 import (
-	"bufio"
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -29,13 +25,7 @@ it back to that state.`,
 		Example: `  tiercel versioning enable /models --keep 30d
   tiercel versioning ls /models/llm
   tiercel versioning`,
-	}, func(c *cli.Call) error {
-		rules, err := c.Conn.Versioning(c.Context())
-		if err != nil {
-			return err
-		}
-		return printRules(c, rules)
-	}, setVersioningCommand(api.VersioningEnabled, &cli.Command{
+	}, listRules, setVersioningCommand(api.VersioningEnabled, &cli.Command{
 		Use:   "enable PATH",
 		Short: "Keep old versions in a directory, or change for how long",
 		Long: `Keeps old versions of all files below the directory PATH from now on. --keep counts from the
@@ -65,7 +55,7 @@ func setVersioningCommand(state string, cmd *cli.Command) *cli.Command {
 	}
 	return cli.Tenant(cmd, func(c *cli.Call) error {
 		change := api.VersioningChange{Prefix: strings.TrimSuffix(c.Args[0], "/") + "/", State: state}
-		switch span, ok := parseSpan(keep); {
+		switch span, ok := cli.ParseSpan(keep); {
 		case !strings.HasPrefix(c.Args[0], "/"):
 			return cli.Usagef("%q is not a directory: it must start with /", c.Args[0])
 		case keep == "forever" || ok && span >= time.Second:
@@ -75,28 +65,25 @@ func setVersioningCommand(state string, cmd *cli.Command) *cli.Command {
 				"--keep %q is not a duration of a second or more; write for example 12h, 30d or forever", keep)
 		}
 		rules, err := c.Conn.SetVersioning(c.Context(), change)
-		if err != nil {
-			return err
-		}
-		return printRules(c, rules)
+		return printRules(c, rules, err)
 	})
 }
 
-func printRules(c *cli.Call, list api.VersioningRules) error {
-	if c.JSON {
-		return c.PrintJSON(list)
-	}
-	if len(list.Rules) == 0 {
-		_, err := fmt.Fprintf(c,
+func listRules(c *cli.Call) error {
+	rules, err := c.Conn.Versioning(c.Context())
+	return printRules(c, rules, err)
+}
+
+func printRules(c *cli.Call, list api.VersioningRules, err error) error {
+	if err != nil || c.JSON || len(list.Rules) == 0 {
+		return c.Result(list, err,
 			"No directory of the tenant %s keeps old versions; see 'tiercel versioning enable --help'.\n", list.Tenant)
-		return err
 	}
-	t := cli.NewTable(c, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE\tOBJECT LOCK")
-	for _, rule := range list.Rules {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", list.Tenant, rule.Prefix, rule.State, spanText(rule.KeepSeconds),
+	for row, rule := range cli.Table(c, "TENANT\tDIRECTORY\tSTATE\tKEEP\tCOMPLETE SINCE\tOBJECT LOCK", list.Rules) {
+		row(list.Tenant, rule.Prefix, rule.State, spanText(rule.KeepSeconds),
 			cmp.Or(cli.Text(rule.CompleteSince), "-"), directoryLockText(rule.DirectoryLock))
 	}
-	return t.Flush()
+	return nil
 }
 
 func listVersionsCommand() *cli.Command {
@@ -112,42 +99,29 @@ time as it is. With --output json there is one object on each line.`,
 		if err != nil {
 			return err
 		}
-		out, first := bufio.NewWriter(c), true
-		for v, err := range transfer.Versions(c.Context(), c.Conn, c.Args[0], chosen.At) {
-			if err == nil {
-				err = printVersion(out, v, c.JSON, first)
-			}
-			if first = false; err != nil {
-				return errors.Join(err, out.Flush())
-			}
-		}
-		if first {
+		n, err := cli.Stream(c, transfer.Versions(c.Context(), c.Conn, c.Args[0], chosen.At), 0,
+			fmt.Sprintf(versionRow, "VERSION", "STATE", "BYTES", "STORED", "PATH"), formatVersion)
+		if err == nil && n == 0 {
 			return model.Errorf(model.CodeNotFound, "list "+c.Args[0],
 				"there is no version of this name, and none below it")
 		}
-		return out.Flush()
+		return err
 	})
 	past.addAt(cmd.Flags())
 	return cmd
 }
 
-func printVersion(out io.Writer, v api.FileVersion, asJSON, first bool) error {
-	const row = "%10v  %-7v %14v  %-27v  %v\n"
-	if asJSON {
-		return json.NewEncoder(out).Encode(v)
-	}
-	if first {
-		fmt.Fprintf(out, row, "VERSION", "STATE", "BYTES", "STORED", "PATH")
-	}
+const versionRow = "%10v  %-7v %14v  %-27v  %v\n"
+
+func formatVersion(v api.FileVersion) (any, string) {
 	state := "old"
 	if v.Current {
 		state = "current"
 	} else if v.DeleteMarker {
 		state = "deleted"
 	}
-	_, err := fmt.Fprintf(out, row, v.Version, state, v.SizeBytes, cmp.Or(cli.Text(v.StoredAt), "-"),
+	return v, fmt.Sprintf(versionRow, v.Version, state, v.SizeBytes, cmp.Or(cli.Text(v.StoredAt), "-"),
 		v.Path+lockText(v.Lock))
-	return err
 }
 
 func removeVersionCommand() *cli.Command {
@@ -169,10 +143,8 @@ current.`,
 		if bypass {
 			remove = c.Conn.DeleteGovernedVersion
 		}
-		if err := remove(c.Context(), c.Args[0], version); err != nil {
-			return err
-		}
-		return c.Result(api.VersionRef{Path: c.Args[0], Version: version}, nil,
+		err = remove(c.Context(), c.Args[0], version)
+		return c.Result(api.VersionRef{Path: c.Args[0], Version: version}, err,
 			"deleted version %d of %s\n", version, c.Args[0])
 	})
 	cmd.Flags().BoolVar(&bypass, "bypass-governance", false, bypassUsage)

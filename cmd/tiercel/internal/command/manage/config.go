@@ -52,11 +52,8 @@ error. 'tiercel config keys' lists the keys.`,
 func showConfig(c *cli.Call) error {
 	key := c.Arg()
 	now, err := c.Conn.Config(c.KeepRaw())
-	if err != nil || c.JSON && key == "" {
-		return c.OrJSON(err)
-	}
-	if key == "" {
-		return printConfig(c, now, c.Raw)
+	if err != nil || key == "" {
+		return printConfig(c, now, err)
 	}
 	values, idle, err := settingsOf(now, c.Raw)
 	if err != nil {
@@ -105,8 +102,11 @@ func settingsOf(now api.Config, answer json.RawMessage) (values map[string]any, 
 	return values, idle, nil
 }
 
-func printConfig(c *cli.Call, now api.Config, answer json.RawMessage) error {
-	values, idle, err := settingsOf(now, answer)
+func printConfig(c *cli.Call, now api.Config, err error) error {
+	if err != nil || c.JSON {
+		return c.ShowRaw(err, nil)
+	}
+	values, idle, err := settingsOf(now, c.Raw)
 	if err != nil {
 		return err
 	}

@@ -1,8 +1,6 @@
 package manage
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"tiercel/cluster/settings"
@@ -32,14 +30,11 @@ The settings of one node (addresses, directories, labels) come from the flags of
 'tiercel server', the environment, and a file such as 'tiercel config example' prints.`,
 		Example: "  tiercel config keys\n  tiercel config keys --output json | jq -r '.[].key'",
 	}, func(c *cli.Call) error {
-		if c.JSON {
-			return c.PrintJSON(settings.All())
-		}
-		t := cli.NewTable(c, "KEY\tVALUE\tDEFAULT\tMEANING")
-		for _, f := range settings.All() {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.Key, f.Kind, defaultOf(f), f.About)
-		}
-		return t.Flush()
+		return c.Show(settings.All(), nil, func() {
+			for row, f := range cli.Table(c, "KEY\tVALUE\tDEFAULT\tMEANING", settings.All()) {
+				row(f.Key, f.Kind, defaultOf(f), f.About)
+			}
+		})
 	})
 }
 
@@ -52,8 +47,7 @@ means, its environment variable and its default, all of it in comments. Uncommen
 that you want to change. It works offline.`,
 		Example: "  tiercel config example > tiercel.yaml\n  tiercel server --config tiercel.yaml --check",
 	}, func(c *cli.Call) error {
-		_, err := fmt.Fprint(c, config.Example())
-		return err
+		return c.Printf("%s", config.Example())
 	})
 }
 

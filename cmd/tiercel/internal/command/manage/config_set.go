@@ -2,6 +2,7 @@ package manage
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -40,33 +41,20 @@ version (the index in the log of the last change).`,
 			return &cli.UsageError{Err: err, Hint: hint}
 		}
 		if !c.Changed("if-version") {
-			if version, err = configVersion(c, c.Conn); err != nil {
+			now, err := c.Conn.Config(c.Context())
+			if err != nil && model.CodeOf(err) != model.CodeNotFound { // not found: there is no version yet
 				return err
 			}
+			version = now.Version
 		}
 		now, err := c.Conn.SetConfig(c.KeepRaw(), version, patch)
 		if model.CodeOf(err) == model.CodeInvalidArgument {
 			return &cli.UsageError{Err: fmt.Errorf("%s", tiercel.Message(err)), Hint: hint}
 		}
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		return printConfig(c, now, c.Raw)
+		return printConfig(c, now, err)
 	})
 	cmd.Flags().Uint64Var(&version, "if-version", 0, "only if the configuration is still at version `N`")
 	return cmd
-}
-
-// configVersion is the version that the configuration has now; 0: there is none yet.
-func configVersion(c *cli.Call, conn *tiercel.Client) (uint64, error) {
-	now, err := conn.Config(c.Context())
-	if model.CodeOf(err) == model.CodeNotFound {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	return now.Version, nil
 }
 
 // patchOf makes a JSON merge patch of KEY=VALUE arguments. The error lists all problems. Unknown keys alone are not an
@@ -111,10 +99,14 @@ func patchOf(args []string) (api.ConfigChange, error) {
 	if len(problems) == 0 {
 		return patch, nil
 	}
-	if problems = append(problems, unknown...); len(problems) > 1 {
-		return nil, fmt.Errorf("%d problems, nothing was changed: %s", len(problems), strings.Join(problems, "; "))
+	return nil, joinProblems(append(problems, unknown...))
+}
+
+func joinProblems(problems []string) error {
+	if len(problems) == 1 {
+		return errors.New(problems[0])
 	}
-	return nil, fmt.Errorf("%s", problems[0])
+	return fmt.Errorf("%d problems, nothing was changed: %s", len(problems), strings.Join(problems, "; "))
 }
 
 // setLeaf sets the leaf that key names in a tree of objects.

@@ -66,49 +66,26 @@ func verifyLicenseCommand() *cli.Command {
 			return err
 		}
 		info := license.Describe(l.Facts(), 0, now)
-		doc := verifiedLicense{
-			Level: info.Level, State: info.State, ID: l.ID, Customer: l.Customer,
-			IssuedAt: l.Issued.Format(time.RFC3339), ExpiresAt: l.Expires.Format(time.RFC3339),
-			Development: l.Development, Key: l.Key, Cluster: l.Cluster,
-			Warnings: append([]string{}, warning.Texts(info.Warnings)...),
+		shown := api.License{
+			Level: info.Level, State: info.State, ID: &l.ID, Customer: &l.Customer, Key: &l.Key,
+			IssuedAt: new(api.Timestamp(l.Issued.Format(time.RFC3339))), Development: l.Development,
+			ExpiresAt: new(api.Timestamp(l.Expires.Format(time.RFC3339))),
+			Warnings:  append([]string{}, warning.Texts(info.Warnings)...),
 		}
 		if info.MaxWorkers > 0 {
-			doc.MaxWorkers = new(int64(info.MaxWorkers))
+			shown.MaxWorkers = new(int64(info.MaxWorkers))
 		}
-		if c.JSON {
-			return c.PrintJSON(doc)
+		// The JSON omits the fields that describe a cluster.
+		doc := map[string]any{
+			"level": shown.Level, "state": shown.State, "id": l.ID, "customer": l.Customer, "issued_at": shown.IssuedAt,
+			"expires_at": shown.ExpiresAt, "development": l.Development, "key": l.Key,
+			"max_workers": shown.MaxWorkers, "warnings": shown.Warnings,
 		}
-		_, err = io.WriteString(c, licenseTable(doc.shown(), false))
-		return err
+		if l.Cluster != "" {
+			shown.Cluster, doc["cluster"] = &l.Cluster, l.Cluster
+		}
+		return c.Result(doc, nil, "%s", licenseTable(&shown, false))
 	})
-}
-
-// verifiedLicense describes a licence without reference to a cluster.
-type verifiedLicense struct {
-	Level       string   `json:"level"`
-	State       string   `json:"state"`
-	ID          string   `json:"id"`
-	Customer    string   `json:"customer"`
-	IssuedAt    string   `json:"issued_at"`
-	ExpiresAt   string   `json:"expires_at"`
-	Development bool     `json:"development"`
-	Key         string   `json:"key"`
-	Cluster     string   `json:"cluster,omitempty"`
-	MaxWorkers  *int64   `json:"max_workers"`
-	Warnings    []string `json:"warnings"`
-}
-
-// shown converts the licence to the API's type.
-func (l *verifiedLicense) shown() *api.License {
-	out := &api.License{
-		Level: l.Level, State: l.State, ID: &l.ID, Customer: &l.Customer, IssuedAt: new(api.Timestamp(l.IssuedAt)),
-		ExpiresAt:   new(api.Timestamp(l.ExpiresAt)),
-		Development: l.Development, Key: &l.Key, MaxWorkers: l.MaxWorkers, Warnings: l.Warnings,
-	}
-	if l.Cluster != "" {
-		out.Cluster = &l.Cluster
-	}
-	return out
 }
 
 func showLicenseCommand() *cli.Command {
@@ -170,8 +147,7 @@ with make build LICENSE_KEY=<public key>, and sign with 'tiercel license issue -
 			f.Close()); err != nil {
 			return model.Errorf(model.CodeUnavailable, "make a key pair", "%s cannot be written: %w", out, err)
 		}
-		_, err = fmt.Fprintln(c, base64.StdEncoding.EncodeToString(public))
-		return err
+		return c.Printf("%s\n", base64.StdEncoding.EncodeToString(public))
 	})
 	cmd.Flags().StringVar(&out, "out", "", "`FILE` for the private key")
 	return cmd

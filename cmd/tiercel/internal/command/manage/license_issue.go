@@ -5,12 +5,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
-	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 )
 
@@ -46,8 +44,7 @@ Dates are in UTC.`,
 		l := &i.licence
 		fmt.Fprintf(c.Stderr, "the licence %s (%s) is valid from %s through %s\n", l.ID, l.Level,
 			l.Issued.Format(time.RFC3339), lastMoment(l.Expires))
-		_, err = io.WriteString(c, text)
-		return err
+		return c.Printf("%s", text)
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&i.level, "level", "", "`LEVEL`, which must be given: "+cli.List(license.Levels[:], "or"))
@@ -102,18 +99,9 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	}
 	text, err := signed.Issue(*l, key)
 	if err != nil {
-		return "", cli.Usage(errors.New(unsigned(err)))
+		return "", cli.Usage(errors.New(cli.Reason(err))) // the operation would misleadingly say "verify licence"
 	}
 	return text, nil
-}
-
-// unsigned returns an error's message without its operation, which would misleadingly say "verify licence".
-func unsigned(err error) string {
-	var e *model.Error
-	if errors.As(err, &e) {
-		return e.Message
-	}
-	return err.Error()
 }
 
 // readMoment parses a time, or a date. A date means midnight UTC, plus days.

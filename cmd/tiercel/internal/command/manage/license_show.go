@@ -2,7 +2,6 @@ package manage
 
 import (
 	"fmt"
-	"io"
 	"strings"
 
 	"tiercel/cluster/license"
@@ -11,11 +10,7 @@ import (
 )
 
 func printLicense(c *cli.Call, l api.License, err error) error {
-	if err != nil || c.JSON {
-		return c.OrJSON(err)
-	}
-	_, err = io.WriteString(c, licenseTable(&l, true))
-	return err
+	return c.ShowRaw(err, func() { fmt.Fprint(c, licenseTable(&l, true)) })
 }
 
 // expires names the moment at which a licence is over, and the last second before.

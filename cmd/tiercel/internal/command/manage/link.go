@@ -9,7 +9,7 @@ import (
 )
 
 func linkCommand() *cli.Command {
-	cmd := listLinksCommand(&cli.Command{
+	return cli.Client(&cli.Command{
 		Use:   "link",
 		Short: "Keep the same files in another cluster",
 		Long: `A link keeps directories of one tenant equal in two clusters. Clients never wait for the
@@ -21,20 +21,17 @@ To move the writes while both clusters run, use 'switch'. If the source is lost,
 		Example: `  tiercel link add west --endpoints https://west-1.example:8880 --token-name west
   tiercel link show west
   tiercel dev --sites 2       # two linked clusters to try it on`,
-	})
-	list := listLinksCommand(&cli.Command{
+	}, listLinks, cli.Client(&cli.Command{
 		Use:     "ls",
 		Aliases: []string{"list"},
 		Short:   "List the links of this cluster",
 		Long:    "Lists the links of this cluster. LAG is the age of the oldest change that may not have arrived.",
 		Example: "  tiercel link ls",
-	})
-	cmd.AddCommand(list, addLinkCommand(), showLinkCommand(), setLinkCommand(), linkFilesCommand(),
+	}, listLinks), addLinkCommand(), showLinkCommand(), setLinkCommand(), linkFilesCommand(),
 		compareLinkCommand(), switchLinkCommand(), promoteLinkCommand(), removeLinkCommand(),
 		changeLinkCommand("pause", "Pause a link",
 			"Stops sending in both directions. Changes are remembered, and sent after 'tiercel link resume'."),
 		changeLinkCommand("resume", "Continue a paused link", "Continues a paused link where it has stopped."))
-	return cmd
 }
 
 // linkFlags are the flags that add and set share.

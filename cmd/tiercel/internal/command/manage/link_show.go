@@ -11,18 +11,14 @@ import (
 	"tiercel/httpapi/api"
 )
 
-func listLinksCommand(cmd *cli.Command) *cli.Command {
-	return cli.Client(cmd, func(c *cli.Call) error {
-		list, err := c.Conn.Links(c.KeepRaw())
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		t := cli.NewTable(c, "LINK\tSTATE\tROLE\tLAG\tBACKLOG\tHELD\tCONFLICTS\tTENANT\tDIRECTORIES")
-		for _, l := range list.Links {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", l.Name, l.State, l.Role, tenths(l.LagSeconds),
+func listLinks(c *cli.Call) error {
+	list, err := c.Conn.Links(c.KeepRaw())
+	return c.ShowRaw(err, func() {
+		const header = "LINK\tSTATE\tROLE\tLAG\tBACKLOG\tHELD\tCONFLICTS\tTENANT\tDIRECTORIES"
+		for row, l := range cli.Table(c, header, list.Links) {
+			row(l.Name, l.State, l.Role, tenths(l.LagSeconds),
 				describeAmount(l.Backlog), l.Held, l.Conflicts, l.Tenant, strings.Join(l.Prefixes, " "))
 		}
-		return t.Flush()
 	})
 }
 
@@ -132,11 +128,10 @@ paths are those of the link's tenant: with an admin's token, give get and rm --t
 			return c.Result(api.LinkFileList{Files: files}, err,
 				"none in this cluster; the other one has its own list\n")
 		}
-		t := cli.NewTable(c, "STATE\tSIZE\tPATH\tREASON")
-		for _, f := range files {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", f.State, cli.Bytes(f.SizeBytes), f.Path, f.Reason)
+		for row, f := range cli.Table(c, "STATE\tSIZE\tPATH\tREASON", files) {
+			row(f.State, cli.Bytes(f.SizeBytes), f.Path, f.Reason)
 		}
-		return t.Flush()
+		return nil
 	})
 	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: held or conflict")
 	cli.CompleteFlag(cmd, "state", "held", "conflict")

@@ -108,10 +108,8 @@ func await(c *cli.Call, action string, done func(api.Link) bool) (api.Link, erro
 			return l, model.Errorf(model.CodeUnavailable, "",
 				"the link is disconnected, and will %s when it has contact again: %s", action, *l.Error)
 		}
-		select {
-		case <-c.Context().Done():
-			return l, c.Context().Err()
-		case <-time.After(250 * time.Millisecond):
+		if err := cli.Sleep(c.Context(), 250*time.Millisecond); err != nil {
+			return l, err
 		}
 	}
 	return l, err

@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
@@ -54,23 +55,17 @@ func listQuotas(c *cli.Call) error {
 		page, err := c.Conn.Quotas(c.Context(), tenant, cursor)
 		return page.Quotas, page.NextCursor, err
 	}))
-	switch {
-	case err != nil:
-		return err
-	case tenant != "" && (len(quotas) == 0 || nothingOf(&quotas[0])):
+	if err == nil && tenant != "" && (len(quotas) == 0 || nothingOf(&quotas[0])) {
 		return model.Errorf(model.CodeNotFound, "", "tenant %s was not found: "+
 			"it has no files, no limit and no writes under way; list all with 'tiercel quota list', "+
 			"or limit it with 'tiercel quota set %s SIZE'", tenant, tenant)
-	case c.JSON:
-		return c.PrintJSON(map[string]any{"quotas": quotas})
 	}
-	return printQuotas(c, quotas)
+	return c.Show(map[string]any{"quotas": quotas}, err, func() { printQuotas(c, quotas) })
 }
 
-func printQuotas(out io.Writer, quotas []api.Quota) error {
-	t := cli.NewTable(out, "TENANT\tLIMIT\tUSED\tRESERVED\tSHARE\tFILES\tFULL")
-	for _, q := range quotas {
-		limit, share, full := "none", "-", "-"
+func printQuotas(out io.Writer, quotas []api.Quota) {
+	for row, q := range cli.Table(out, "TENANT\tLIMIT\tUSED\tRESERVED\tSHARE\tFILES\tFULL", quotas) {
+		limit, share := "none", "-"
 		if q.LimitBytes != nil {
 			limit = cli.Bytes(*q.LimitBytes)
 			if *q.LimitBytes > 0 {
@@ -84,18 +79,15 @@ func printQuotas(out io.Writer, quotas []api.Quota) error {
 		if q.LimitFiles != nil {
 			files += "/" + strconv.FormatInt(*q.LimitFiles, 10)
 		}
-		if q.ForecastFullAt != nil {
-			full = string(*q.ForecastFullAt)
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", q.Tenant, limit, cli.Bytes(q.UsedBytes),
-			cli.Bytes(q.ReservedBytes), share, files, full)
+
+		row(q.Tenant, limit, cli.Bytes(q.UsedBytes),
+			cli.Bytes(q.ReservedBytes), share, files, cmp.Or(cli.Text(q.ForecastFullAt), "-"))
 	}
-	return t.Flush()
 }
 
 func checkTenantArgument(tenant string) error {
 	if err := model.CheckTenant(tenant); err != nil {
-		return cli.Usagef("TENANT %q: %s", tenant, err.(*model.Error).Message)
+		return cli.Usagef("TENANT %q: %s", tenant, cli.Reason(err))
 	}
 	return nil
 }
@@ -161,9 +153,6 @@ func removeQuotaCommand() *cli.Command {
 
 // printQuota prints the result of a change of limits.
 func printQuota(c *cli.Call, q api.Quota, err error) error {
-	if err != nil || c.JSON {
-		return c.OrJSON(err)
-	}
 	text := fmt.Sprintf("tenant %s has no limit; it uses %s\n", q.Tenant, cli.Bytes(q.UsedBytes))
 	if q.LimitBytes != nil {
 		text = fmt.Sprintf("tenant %s may store %s (%d bytes); it uses %s\n", q.Tenant,
@@ -178,8 +167,7 @@ func printQuota(c *cli.Call, q api.Quota, err error) error {
 	if q.LimitFiles != nil {
 		text += fmt.Sprintf("it may have %s, and has %d\n", cli.Count(*q.LimitFiles, "file"), q.Files)
 	}
-	_, err = io.WriteString(c, text)
-	return err
+	return c.ShowRaw(err, func() { fmt.Fprint(c, text) })
 }
 
 func verifyQuotasCommand() *cli.Command {
@@ -191,22 +179,18 @@ whose recorded usage differs. That is a fault, and the exit status is 1.`,
 		Example: "  tiercel quota verify",
 	}, func(c *cli.Call) error {
 		v, err := c.Conn.VerifyQuotas(c.KeepRaw())
-		if err != nil || c.JSON {
-			if err := c.OrJSON(err); err != nil {
-				return err
-			}
-		} else {
+		err = c.ShowRaw(err, func() {
 			for _, d := range v.Differences {
 				fmt.Fprintf(c, "tenant %s: %d bytes in %d files are counted, its files are %d bytes in %d\n",
 					d.Tenant, d.CountedBytes, d.CountedFiles, d.FoundBytes, d.FoundFiles)
 			}
 			fmt.Fprintf(c, "%s in %s were added up\n", cli.Count(v.Files, "file"),
 				cli.Count(v.Tenants, "tenant"))
-		}
-		if !v.OK {
+		})
+		if err == nil && !v.OK {
 			return fmt.Errorf("the usage of %s does not match the total size of the files; keep the cluster's "+
 				"data and report this", cli.Count(len(v.Differences), "tenant"))
 		}
-		return nil
+		return err
 	})
 }

@@ -99,7 +99,7 @@ it accept new data again; moved copies do not move back.`,
 		}
 		_, err := c.Conn.CancelDrain(c.KeepRaw(), c.Args[0])
 		if err != nil || c.JSON && c.Raw != nil {
-			return c.OrJSON(err)
+			return c.ShowRaw(err, nil)
 		}
 		drained, _ := c.Conn.Worker(c.Context(), c.Args[0]) // only for its id
 		result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, c.Args[0]), "draining": false}

@@ -23,7 +23,7 @@ disks, and which paths belong to it. 'tiercel tier set' changes one, and says wh
 to existing copies.`,
 		Example: "  tiercel tier\n  tiercel tier move 2 /models/old.bin\n  tiercel tier set 3 --copies 2 --prefix " +
 			"/tmp/ --prefix /cache/",
-	}, func(c *cli.Call) error { return showTiers(c, 0) }, showTierCommand(), setTierCommand(), moveTierCommand())
+	}, showTiers, showTierCommand(), setTierCommand(), moveTierCommand())
 }
 
 func showTierCommand() *cli.Command {
@@ -33,17 +33,7 @@ func showTierCommand() *cli.Command {
 		Long: `Shows the tiers as they are now, defaults filled in, or only TIER: 1 (critical),
 2 (important) or 3 (rebuildable).`,
 		Example: "  tiercel tier show\n  tiercel tier show 1 --output json",
-	}, func(c *cli.Call) error {
-		only := 0
-		if len(c.Args) == 1 {
-			tier, err := tierArgument(c.Args[0])
-			if err != nil {
-				return err
-			}
-			only = tier
-		}
-		return showTiers(c, only)
-	})
+	}, showTiers)
 }
 
 func tierArgument(text string) (int, error) {
@@ -55,34 +45,28 @@ func tierArgument(text string) (int, error) {
 }
 
 // showTiers prints all tiers, or only one.
-func showTiers(c *cli.Call, only int) error {
+func showTiers(c *cli.Call) error {
+	only, err := tierArgument(c.Arg())
+	if err != nil && len(c.Args) > 0 {
+		return err
+	}
 	list, err := c.Conn.Tiers(c.KeepRaw())
-	if err != nil || c.JSON && only == 0 {
-		return c.OrJSON(err)
+	shown := slices.DeleteFunc(list.Tiers, func(t api.TierInfo) bool { return only != 0 && t.ID != only })
+	if only != 0 && len(shown) == 1 {
+		return c.Show(shown[0], err, func() { printTiers(c, shown) })
 	}
-	at := slices.IndexFunc(list.Tiers, func(t api.TierInfo) bool { return t.ID == only })
-	switch {
-	case only == 0:
-		return printTiers(c, list.Tiers)
-	case at < 0:
-		return printTiers(c, nil)
-	case c.JSON:
-		return c.PrintJSON(list.Tiers[at])
-	}
-	return printTiers(c, list.Tiers[at:at+1])
+	return c.ShowRaw(err, func() { printTiers(c, shown) })
 }
 
-func printTiers(out io.Writer, tiers []api.TierInfo) error {
-	t := cli.NewTable(out, "TIER\tNAME\tCOPIES\tLEAST\tREPLICATION\tCONSISTENCY\tDISK\tPATHS")
-	for _, i := range tiers {
+func printTiers(out io.Writer, tiers []api.TierInfo) {
+	for row, i := range cli.Table(out, "TIER\tNAME\tCOPIES\tLEAST\tREPLICATION\tCONSISTENCY\tDISK\tPATHS", tiers) {
 		paths := i.Prefixes
 		for _, s := range i.Suffixes {
 			paths = append(paths, "*"+s)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", i.ID, i.Name, i.Copies, i.MinCopies, i.Replication,
+		row(i.ID, i.Name, i.Copies, i.MinCopies, i.Replication,
 			i.Consistency, i.DiskPreference, strings.Join(paths, " "))
 	}
-	return t.Flush()
 }
 
 // tierFlagNames are the flags of the API's fields.
@@ -124,22 +108,18 @@ copies.`,
 		if model.CodeOf(err) == model.CodeInvalidArgument {
 			return cli.Usage(byFlags(err, tierFlagNames))
 		}
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		if err := printTiers(c, []api.TierInfo{t}); err != nil {
-			return err
-		}
-		switch {
-		case t.JobID == nil && f.copies != "":
-			fmt.Fprintln(c,
-				"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
-		case t.JobID != nil:
-			fmt.Fprintf(c,
-				"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
-		}
-		cli.PrintWarnings(c, t.Warnings)
-		return nil
+		return c.ShowRaw(err, func() {
+			printTiers(c, []api.TierInfo{t})
+			switch {
+			case t.JobID == nil && f.copies != "":
+				fmt.Fprintln(c,
+					"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
+			case t.JobID != nil:
+				fmt.Fprintf(c,
+					"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
+			}
+			cli.PrintWarnings(c, t.Warnings)
+		})
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&f.copies, "copies", "", "`N` copies of each file, 1 to 16, or default")
@@ -208,11 +188,8 @@ func byFlags(err error, names []struct{ field, flag string }) error {
 			problems = append(problems, n.flag+": "+text)
 		}
 	}
-	switch {
-	case len(problems) == 0 || len(problems) < len(coded.Details): // not all have a flag
+	if len(problems) == 0 || len(problems) < len(coded.Details) { // not all have a flag
 		return errors.New(tiercel.Message(err))
-	case len(problems) == 1:
-		return errors.New(problems[0])
 	}
-	return fmt.Errorf("%d problems, nothing was changed: %s", len(problems), strings.Join(problems, "; "))
+	return joinProblems(problems)
 }

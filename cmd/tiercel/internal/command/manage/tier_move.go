@@ -1,6 +1,7 @@
 package manage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -29,7 +30,7 @@ changes.`,
 		}
 		var sum api.Retiered
 		for _, path := range c.Args[1:] {
-			if err := moveTier(c, c.Conn, path, recursive, tier, &sum); err != nil {
+			if err := moveTier(c, path, recursive, tier, &sum); err != nil {
 				return err
 			}
 		}
@@ -40,22 +41,18 @@ changes.`,
 }
 
 // moveTier moves one path or prefix, and repeats the request until the server is done.
-func moveTier(c *cli.Call, conn *tiercel.Client, path string, recursive bool, tier int, sum *api.Retiered) error {
-	kind, check := "path", model.CheckPath
+func moveTier(c *cli.Call, path string, recursive bool, tier int, sum *api.Retiered) error {
+	kind, check, request := "path", model.CheckPath, api.RetierRequest{Path: path, Tier: tier}
 	if recursive {
-		kind, check = "prefix", model.CheckPrefix
+		kind, check, request = "prefix", model.CheckPrefix, api.RetierRequest{Prefix: path, Tier: tier}
 	}
 	if err := check(path); err != nil || path == "" {
-		return cli.Usagef("%q is not a %s: %s", path, kind, tiercel.Message(errors.Join(err)))
-	}
-	request := api.RetierRequest{Path: path, Tier: tier}
-	if recursive {
-		request = api.RetierRequest{Prefix: path, Tier: tier}
+		return cli.Usagef("%q is not a %s: %s", path, kind, tiercel.Message(cmp.Or(err, errors.New("it is empty"))))
 	}
 	for {
-		done, err := conn.Retier(c.Context(), request)
+		done, err := c.Conn.Retier(c.Context(), request)
 		if !recursive && model.CodeOf(err) == model.CodeNotFound {
-			if holds, failed := conn.Holds(c.Context(), path); failed == nil && holds {
+			if holds, failed := c.Conn.Holds(c.Context(), path); failed == nil && holds {
 				return model.Errorf(model.CodeNotFound, "tier move",
 					"there is no file %s, but there are files below it; -r %s/ takes them all", path, path)
 			}
@@ -75,21 +72,17 @@ func moveTier(c *cli.Call, conn *tiercel.Client, path string, recursive bool, ti
 }
 
 func reportTierMove(c *cli.Call, tier int, sum *api.Retiered) error {
-	if c.JSON {
-		if err := c.PrintJSON(sum); err != nil {
-			return err
-		}
-	} else {
+	err := c.Show(sum, nil, func() {
 		for _, f := range sum.Failed {
 			c.Notef("%s: %s (%s)", f.Path, f.Message, f.Code)
 		}
-	}
-	if !c.JSON && !c.Quiet {
-		fmt.Fprintf(c, "moved %s, %s, to tier %d; %d were there already\n", cli.Count(sum.Moved, "file"),
-			cli.Bytes(sum.MovedBytes), tier, sum.Unchanged)
-	}
-	if len(sum.Failed) == 0 {
-		return nil
+		if !c.Quiet {
+			fmt.Fprintf(c, "moved %s, %s, to tier %d; %d were there already\n", cli.Count(sum.Moved, "file"),
+				cli.Bytes(sum.MovedBytes), tier, sum.Unchanged)
+		}
+	})
+	if err != nil || len(sum.Failed) == 0 {
+		return err
 	}
 	first := sum.Failed[0]
 	return cli.Reported(model.Code(first.Code),

@@ -21,13 +21,7 @@ of an actor since its parent started it. MAILBOX is the number of messages that 
 		Example: "  tiercel actors\n  tiercel actors --output json",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Actors(c.Context())
-		if err != nil {
-			return err
-		}
-		if c.JSON {
-			return c.PrintJSON(list)
-		}
-		return printActors(c, list)
+		return c.Show(list, err, func() { _ = printActors(c, list) }) // c records write errors
 	})
 }
 

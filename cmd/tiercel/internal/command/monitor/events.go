@@ -75,9 +75,7 @@ func (v *eventsRun) print(e api.Event) error {
 		v.c.Notef("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1)
 	}
 	v.after = e.ID
-	if v.c.JSON {
-		return v.c.PrintJSON(e)
-	}
+
 	text := e.Text
 	if e.Cause != "" {
 		text += ": " + e.Cause
@@ -85,6 +83,5 @@ func (v *eventsRun) print(e api.Event) error {
 	if e.WritesWaitedMs > 0 {
 		text += fmt.Sprintf("; writes waited about %s", time.Duration(e.WritesWaitedMs)*time.Millisecond)
 	}
-	_, err := fmt.Fprintf(v.c, "%5d  %s  %-8s  %s\n", e.ID, e.At, e.Severity, text)
-	return err
+	return v.c.Result(e, nil, "%5d  %s  %-8s  %s\n", e.ID, e.At, e.Severity, text)
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -38,13 +37,9 @@ of the tier takes writes.`,
 		if err := model.CheckPath(c.Args[0]); err != nil {
 			return cli.Usagef("%s", tiercel.Message(err))
 		}
-		bytes := int64(0)
-		if size != "" {
-			n, err := config.ParseBytes(size)
-			if err != nil {
-				return cli.Usagef("--size: %w", err)
-			}
-			bytes = n
+		bytes, err := config.ParseBytes(cmp.Or(size, "0"))
+		if err != nil {
+			return cli.Usagef("--size: %w", err)
 		}
 		asked, err := cli.ParseTier(tier)
 		if err != nil {
@@ -58,10 +53,7 @@ of the tier takes writes.`,
 			return cli.Usagef(
 				"--from %q is not a worker of this cluster; 'tiercel workers' lists them", from)
 		}
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		return (*explanation)(&answer).print(c)
+		return c.ShowRaw(err, func() { (*explanation)(&answer).print(c) })
 	})
 	cmd.Flags().StringVar(&size, "size", "", "`SIZE` that must fit, such as 2GiB")
 	cmd.Flags().StringVar(&tier, "tier", "",
@@ -70,7 +62,7 @@ of the tier takes writes.`,
 	return cmd
 }
 
-func (e *explanation) print(out io.Writer) error {
+func (e *explanation) print(out io.Writer) {
 	if now := e.Current; now == nil {
 		fmt.Fprintln(out, "there is no file at "+e.Path)
 	} else {
@@ -85,27 +77,25 @@ func (e *explanation) print(out io.Writer) error {
 	}
 	fmt.Fprintf(out, "\na new write would get\ntier    %d: %s\n", e.Tier, e.TierReason)
 	fmt.Fprintf(out, "copies  %d wanted, %d at least\n\n", e.Copies, e.MinCopies)
-	err := e.printWorkers(out)
+	e.printWorkers(out)
 	e.printOpen(out)
-	return err
 }
 
 // printWorkers prints the workers' scores. The answer to a tenant's token has none, because they reflect all tenants.
-func (e *explanation) printWorkers(out io.Writer) error {
+func (e *explanation) printWorkers(out io.Writer) {
 	if len(e.Workers) == 0 {
 		if choice := cmp.Or(strings.Join(e.ChoiceNames, ", "), strings.Join(e.Choice, ", ")); choice != "" {
 			fmt.Fprintln(out, "a write goes to "+choice)
 		}
-		_, err := fmt.Fprintln(out,
+		fmt.Fprintln(out,
 			"the scores of the workers and the open volumes are not shown: they would reveal\n"+
 				"the usage of all tenants, and the token given (--token, TIERCEL_TOKEN) is bound to one")
-		return err
+		return
 	}
-	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	w := e.Weights
-	fmt.Fprintf(t, "WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN\n", w.FreeCapacity,
-		w.DiskType, w.IOLoad, w.Latency)
-	for _, k := range e.Workers {
+	header := fmt.Sprintf("WORKER\tFREE ×%.2f\tDISK ×%.2f\tLOAD ×%.2f\tLATENCY ×%.2f\tOPEN\tSCORE\tCHOSEN",
+		w.FreeCapacity, w.DiskType, w.IOLoad, w.Latency)
+	for row, k := range cli.Table(out, header, e.Workers) {
 		verdict, refusal := "", cli.Text(k.Refusal)
 		switch {
 		case k.Place != nil:
@@ -125,10 +115,9 @@ func (e *explanation) printWorkers(out io.Writer) error {
 		if verdict == "" && k.Detail != "" {
 			verdict = "no: " + k.Detail
 		}
-		fmt.Fprintf(t, "%s\t%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f\t%s\n", cmp.Or(k.WorkerName, k.WorkerID),
-			k.Terms.FreeCapacity, k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score, verdict)
+		row(cmp.Or(k.WorkerName, k.WorkerID), fmt.Sprintf("%.2f\t%.2f\t%.2f\t%.2f\t%d\t%.2f", k.Terms.FreeCapacity,
+			k.Terms.DiskType, k.Terms.IOLoad, k.Terms.Latency, k.OpenVolumes, k.Score), verdict)
 	}
-	return t.Flush()
 }
 
 // printOpen prints the open volumes, grouped by their workers.
@@ -157,11 +146,9 @@ func (e *explanation) printOpen(out io.Writer) {
 
 // takesWrites reports whether an open volume of the tier is on a worker.
 func (e *explanation) takesWrites(worker string) bool {
-	for i := range e.OpenVolumes {
-		for _, m := range e.OpenVolumes[i].Members {
-			if m.WorkerID == worker {
-				return true
-			}
+	for _, v := range e.OpenVolumes {
+		if slices.ContainsFunc(v.Members, func(m api.VolumeMember) bool { return m.WorkerID == worker }) {
+			return true
 		}
 	}
 	return false

@@ -38,17 +38,12 @@ active, it waits for the next one. The exit status is 1 if a job was cancelled o
 		if err := w.Check(); err != nil {
 			return err
 		}
-		id := ""
-		if len(c.Args) == 1 {
-			id = c.Args[0]
-		}
+		id := c.Arg()
 		if (w.On || id != "") && kind+state != "" {
 			return cli.Usagef("--kind and --state filter the list; they cannot be used with an ID or --watch")
 		}
-		if id != "" {
-			if err := checkJobID(id); err != nil {
-				return err
-			}
+		if err := checkJobID(id); err != nil && id != "" {
+			return err
 		}
 		if err := errors.Join(oneOf("kind", kind, kinds), oneOf("state", state, states)); err != nil {
 			return cli.Usage(err)
@@ -76,43 +71,36 @@ active, it waits for the next one. The exit status is 1 if a job was cancelled o
 
 func listJobs(c *cli.Call, kind, state string, all bool) error {
 	list, err := c.Conn.Jobs(c.KeepRaw(), kind, state)
-	if err != nil || c.JSON {
-		return c.OrJSON(err)
-	}
-	if list.Unchecked {
-		problem{
-			"there is no master, so no job is running; this is the last state known to this node",
-			"see 'tiercel status'",
-		}.print(c)
-	}
-	shown := jobview.JobsOf(list.Jobs)
-	if !all {
-		shown = slices.DeleteFunc(shown, func(j jobview.Job) bool { return j.Ended() && j.Leaves() == "" })
-	}
-	for _, j := range shown {
-		if left := j.Leaves(); left != "" {
-			problem{j.About() + ": " + left, "see 'tiercel jobs " + j.JobID + "'"}.print(c)
+	return c.ShowRaw(err, func() {
+		if list.Unchecked {
+			problem{
+				"there is no master, so no job is running; this is the last state known to this node",
+				"see 'tiercel status'",
+			}.print(c)
 		}
-	}
-	if len(shown) > 0 || all {
-		if err := jobview.PrintJobs(c, shown); err != nil {
-			return err
+		shown := jobview.JobsOf(list.Jobs)
+		if !all {
+			shown = slices.DeleteFunc(shown, func(j jobview.Job) bool { return j.Ended() && j.Leaves() == "" })
 		}
-	} else {
-		fmt.Fprintln(c, "nothing is under way, and nothing has failed")
-	}
-	if done := len(list.Jobs) - len(shown); done > 0 {
-		fmt.Fprintf(c, "%s done: --all shows them, too\n", cli.Count(done, "job"))
-	}
-	return nil
+		for _, j := range shown {
+			if left := j.Leaves(); left != "" {
+				problem{j.About() + ": " + left, "see 'tiercel jobs " + j.JobID + "'"}.print(c)
+			}
+		}
+		if len(shown) > 0 || all {
+			jobview.PrintJobs(c, shown)
+		} else {
+			fmt.Fprintln(c, "nothing is under way, and nothing has failed")
+		}
+		if done := len(list.Jobs) - len(shown); done > 0 {
+			fmt.Fprintf(c, "%s done: --all shows them, too\n", cli.Count(done, "job"))
+		}
+	})
 }
 
 // showJob prints a job, or returns the error of the call that asked for it.
 func showJob(c *cli.Call, one api.Job, err error) error {
-	if err != nil || c.JSON {
-		return c.OrJSON(err)
-	}
-	return (*jobview.Job)(&one).Print(c)
+	return c.ShowRaw(err, func() { (*jobview.Job)(&one).Print(c) })
 }
 
 func changeJobCommand(action, short string) *cli.Command {

@@ -22,21 +22,18 @@ by health, licence, disk and free space.`,
 		Example: "  tiercel master\n  tiercel master promote store-2",
 	}, func(c *cli.Call) error {
 		m, err := c.Conn.Master(c.KeepRaw())
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		fmt.Fprintf(c, "master     %s at %s, epoch %s since %s\n",
-			cmp.Or(m.WorkerName, m.WorkerID), m.Address, m.Epoch, cmp.Or(cli.Text(m.Since), "unknown"))
-		if m.Promoted {
-			fmt.Fprintln(c, "promoted   by an operator: it stays master, though others are better, "+
-				"until it fails or another is promoted")
-		}
-		t := cli.NewTable(c, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE")
-		for _, k := range m.Candidates {
-			fmt.Fprintf(t, "%d\t%s\t%.2f\t%s\n", k.Rank, cmp.Or(k.WorkerName, k.WorkerID), k.Score,
-				strings.TrimSpace(k.Refusal))
-		}
-		return t.Flush()
+		return c.ShowRaw(err, func() {
+			fmt.Fprintf(c, "master     %s at %s, epoch %s since %s\n",
+				cmp.Or(m.WorkerName, m.WorkerID), m.Address, m.Epoch, cmp.Or(cli.Text(m.Since), "unknown"))
+			if m.Promoted {
+				fmt.Fprintln(c, "promoted   by an operator: it stays master, though others are better, "+
+					"until it fails or another is promoted")
+			}
+			for row, k := range cli.Table(c, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE", m.Candidates) {
+				row(k.Rank, cmp.Or(k.WorkerName, k.WorkerID), fmt.Sprintf("%.2f", k.Score),
+					strings.TrimSpace(k.Refusal))
+			}
+		})
 	}, promoteCommand())
 }
 
@@ -75,16 +72,12 @@ func awaitMaster(ctx context.Context, conn *tiercel.Client, id, name string) (m 
 	const timeout, pause = 15 * time.Second, 100 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for {
-		if m, err = conn.Master(ctx); err == nil && m.WorkerID == id {
+	for err == nil {
+		if m, err := conn.Master(ctx); err == nil && m.WorkerID == id {
 			return m, nil
 		}
-		select {
-		case <-ctx.Done():
-			return m, model.Errorf(model.CodeUnavailable, "promote "+name,
-				"the lead was offered to it, and it has not taken it within %s; 'tiercel master' shows who leads",
-				timeout)
-		case <-time.After(pause):
-		}
+		err = cli.Sleep(ctx, pause)
 	}
+	return m, model.Errorf(model.CodeUnavailable, "promote "+name,
+		"the worker did not take over leadership within %s; 'tiercel master' shows the current master", timeout)
 }

@@ -21,25 +21,19 @@ copy. 'tiercel replication files' lists the files concerned.`,
 		Example: "  tiercel replication\n  tiercel replication --output json | jq '.tiers[].debt_bytes'",
 	}, func(c *cli.Call) error {
 		s, err := c.Conn.Replication(c.KeepRaw())
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		return printReplication(c, &s)
+		return c.ShowRaw(err, func() { printReplication(c, &s) })
 	}, affectedCommand(), dropCommand())
 }
 
-func printReplication(c *cli.Call, s *api.Replication) error {
-	t := cli.NewTable(c, "TIER\tNAME\tOPEN\tSEALED\tRETIRING\tDEGRADED\tSTRANDED\tLOST\tDEBT\tOLDEST")
-	for _, i := range s.Tiers {
+func printReplication(c *cli.Call, s *api.Replication) {
+	const header = "TIER\tNAME\tOPEN\tSEALED\tRETIRING\tDEGRADED\tSTRANDED\tLOST\tDEBT\tOLDEST"
+	for row, i := range cli.Table(c, header, s.Tiers) {
 		oldest, v := "-", i.Volumes
 		if i.DebtBytes > 0 {
 			oldest = cli.Seconds(i.OldestDebtSeconds)
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%s\n", i.Tier, i.Name, v.Open, v.Sealed, v.Retiring,
+		row(i.Tier, i.Name, v.Open, v.Sealed, v.Retiring,
 			v.Degraded, v.Stranded, v.Lost, cli.Bytes(i.DebtBytes), oldest)
-	}
-	if err := t.Flush(); err != nil {
-		return err
 	}
 	for _, i := range s.Tiers {
 		for _, f := range i.Followers {
@@ -50,6 +44,5 @@ func printReplication(c *cli.Call, s *api.Replication) error {
 			}
 		}
 	}
-	_, err := fmt.Fprintf(c, "%s under way or wanted\n", cli.Count(s.PendingOperations, "operation"))
-	return err
+	fmt.Fprintf(c, "%s under way or wanted\n", cli.Count(s.PendingOperations, "operation"))
 }

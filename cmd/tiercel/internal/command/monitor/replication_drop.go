@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -121,11 +120,7 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 		if f.Kept == "" {
 			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes
 		}
-		if d.c.JSON {
-			err = cmp.Or(err, json.NewEncoder(d.c).Encode(f))
-		} else {
-			fmt.Fprintf(d.c, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile))
-		}
+		err = cmp.Or(err, d.c.Result(f, nil, "%s  %s  %s\n", action, f.Tenant, affectedName(&f.AffectedFile)))
 	}
 	return err
 }

@@ -1,11 +1,8 @@
 package monitor
 
 import (
-	"bufio"
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
-	"io"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -41,8 +38,15 @@ deletes the unreadable files of tier 3.`,
 		if err := oneOf("state", state, contentStates); err != nil {
 			return cli.Usage(err)
 		}
-		out := bufio.NewWriter(c)
-		return errors.Join(listAffected(c, c.Conn, tenant, state, c.JSON, out), out.Flush())
+		files := tiercel.Pages(func(cursor string) ([]api.AffectedFile, string, error) {
+			page, err := c.Conn.Affected(c.Context(), tenant, state, cursor)
+			return page.Files, page.NextCursor, err
+		})
+		header := fmt.Sprintf(affectedRow, "STATE", "TIER", "SIZE", "VERSION", "TENANT", "PATH")
+		if n, err := cli.Stream(c, files, 0, header, formatAffected); err != nil || n > 0 || c.JSON {
+			return err
+		}
+		return c.Printf("no file is %s\n", cmp.Or(state, cli.List(contentStates, "or")))
 	})
 	cmd.Flags().Lookup("tenant").Usage = "only files of this `TENANT` (default: of all)"
 	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: stranded, damaged or lost")
@@ -56,7 +60,7 @@ func onlyTenant(c *cli.Call) (string, error) {
 		return "", nil
 	}
 	if err := model.CheckTenant(c.Options.Tenant); err != nil {
-		return "", cli.Usagef("--tenant %q: %s", c.Options.Tenant, err.(*model.Error).Message)
+		return "", cli.Usagef("--tenant %q: %s", c.Options.Tenant, cli.Reason(err))
 	}
 	return c.Options.Tenant, nil
 }
@@ -64,43 +68,10 @@ func onlyTenant(c *cli.Call) (string, error) {
 // contentStates are the states of files that cannot be read.
 var contentStates = []string{"stranded", "damaged", "lost"}
 
-// listAffected follows the pages to their end, and prints each as it comes.
-func listAffected(c *cli.Call, conn *tiercel.Client, tenant, state string, asJSON bool, out io.Writer) error {
-	found := 0
-	files := tiercel.Pages(func(cursor string) ([]api.AffectedFile, string, error) {
-		page, err := conn.Affected(c.Context(), tenant, state, cursor)
-		return page.Files, page.NextCursor, err
-	})
-	for f, err := range files {
-		if err != nil {
-			return err
-		}
-		if found++; found == 1 && !asJSON {
-			fmt.Fprintf(out, affectedRow, "STATE", "TIER", "SIZE", "VERSION", "TENANT", "PATH")
-		}
-		if err := printAffected(out, &f, asJSON); err != nil {
-			return fmt.Errorf("cannot write the list: %w", err)
-		}
-	}
-	if found == 0 && !asJSON {
-		if state == "" {
-			state = "stranded, damaged or lost"
-		}
-		_, err := fmt.Fprintf(out, "no file is %s\n", state)
-		return err
-	}
-	return nil
-}
-
 const affectedRow = "%-8s  %4v  %10s  %10v  %-12s  %s\n"
 
-func printAffected(out io.Writer, f *api.AffectedFile, asJSON bool) error {
-	if asJSON {
-		return json.NewEncoder(out).Encode(f)
-	}
-	_, err := fmt.Fprintf(out, affectedRow, f.State, f.Tier, cli.Bytes(f.SizeBytes), f.Version, f.Tenant,
-		affectedName(f))
-	return err
+func formatAffected(f api.AffectedFile) (any, string) {
+	return f, fmt.Sprintf(affectedRow, f.State, f.Tier, cli.Bytes(f.SizeBytes), f.Version, f.Tenant, affectedName(&f))
 }
 
 func affectedName(f *api.AffectedFile) string {

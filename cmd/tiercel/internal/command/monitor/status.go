@@ -30,13 +30,11 @@ none, or if no node answers.`,
 		Example: "  tiercel status\n  tiercel status --output json | jq .capacity",
 	}, func(c *cli.Call) error {
 		answer, err := c.Conn.Status(c.KeepRaw())
-		if err != nil || c.JSON {
-			err = c.OrJSON(err)
-		} else {
-			s := clusterStatus(answer)
+		s := clusterStatus(answer)
+		err = c.ShowRaw(err, func() {
 			s.printProblems(c)
-			_, err = fmt.Fprint(c, s.table())
-		}
+			fmt.Fprint(c, s.table())
+		})
 		if err == nil && answer.State == "no_master" {
 			return cli.Reported(model.CodeNoMaster, "the cluster has no master; the warnings of the status say why")
 		}

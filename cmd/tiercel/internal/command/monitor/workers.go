@@ -7,8 +7,9 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
@@ -47,38 +48,34 @@ answers. Removed workers are shown only with --all or --output json.`,
 			"  tiercel workers --output json | jq '.workers[].state'",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Workers(c.KeepRaw())
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		shown := workersOf(list.Workers)
-		slices.SortStableFunc(shown, func(a, b worker) int { return cmp.Compare(a.Name, b.Name) })
-		if !all {
-			shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
-		}
-		if list.Unchecked {
-			probeNodes(c.Context(), c.Conn, shown)
-		}
-		if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
-			t.print(c)
-			fmt.Fprintln(c)
-		}
-		if err := printWorkers(c, shown); err != nil {
-			return err
-		}
-		if left := len(list.Workers) - len(shown); left > 0 {
-			fmt.Fprintf(c,
-				"%s that left the cluster for good: --all shows them, too\n", cli.Count(left, "worker"))
-		}
-		return nil
+		return c.ShowRaw(err, func() {
+			shown := workersOf(list.Workers)
+			slices.SortStableFunc(shown, func(a, b worker) int { return cmp.Compare(a.Name, b.Name) })
+			if !all {
+				shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
+			}
+			if list.Unchecked {
+				probeNodes(c.Context(), c.Conn, shown)
+			}
+			if t := problemOfWorkers(shown, list.Unchecked); t.what != "" {
+				t.print(c)
+				fmt.Fprintln(c)
+			}
+			printWorkers(c, shown)
+			if left := len(list.Workers) - len(shown); left > 0 {
+				fmt.Fprintf(c,
+					"%s that left the cluster for good: --all shows them, too\n", cli.Count(left, "worker"))
+			}
+		})
 	})
 	cmd.Flags().BoolVar(&all, "all", false, "include removed workers")
 	cmd.AddCommand(showWorkerCommand(), removeWorkerCommand(), releaseBrakeCommand())
 	return cmd
 }
 
-func printWorkers(out io.Writer, workers []worker) error {
-	t := cli.NewTable(out, "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS\tID")
-	for _, w := range workers {
+func printWorkers(out io.Writer, workers []worker) {
+	const header = "WORKER\tSTATE\tROLE\tDISK\tFREE\tTOTAL\tVOLUMES\tLOAD\tLAG\tHOST\tADDRESS\tID"
+	for row, w := range cli.Table(out, header, workers) {
 		state := w.condition(time.Now())
 		if w.Draining {
 			state += ", draining"
@@ -90,11 +87,9 @@ func printWorkers(out io.Writer, workers []worker) error {
 		if w.IOLoad != nil {
 			load = fmt.Sprintf("%.0f %%", 100**w.IOLoad)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\n",
-			cmp.Or(w.Name, w.WorkerID), state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes,
+		row(cmp.Or(w.Name, w.WorkerID), state, w.Role, w.DiskType, size(w.FreeBytes), size(w.TotalBytes), w.Volumes,
 			load, w.lag(), w.Host, w.Address, w.WorkerID)
 	}
-	return t.Flush()
 }
 
 // condition returns the state of a worker, for how long it has been silent, and whether an operator planned that.
@@ -170,19 +165,17 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 // probeNodes probes each node directly, for use when there is no master. A worker without a known HTTP address keeps
 // its state from the catalog.
 func probeNodes(ctx context.Context, conn *tiercel.Client, workers []worker) {
-	var all sync.WaitGroup
-	limit := make(chan struct{}, 32)
+	var all errgroup.Group
+	all.SetLimit(32)
 	for i := range workers {
 		if w := &workers[i]; w.HTTPAddress != nil && w.State != "left" {
-			all.Go(func() {
-				limit <- struct{}{}
-				defer func() { <-limit }()
-				alive := conn.Alive(ctx, *w.HTTPAddress)
-				w.alive = &alive
+			all.Go(func() error {
+				w.alive = new(conn.Alive(ctx, *w.HTTPAddress))
+				return nil
 			})
 		}
 	}
-	all.Wait()
+	_ = all.Wait() // no probe returns an error
 }
 
 // lag is how far a worker's follower copies are behind.
@@ -207,22 +200,16 @@ func showWorkerCommand() *cli.Command {
 		Example: "  tiercel workers show store-2",
 	}, func(c *cli.Call) error {
 		one, err := c.Conn.Worker(c.KeepRaw(), c.Args[0])
-		if err != nil || c.JSON {
-			return c.OrJSON(err)
-		}
-		return (&worker{Worker: one}).print(c)
+		return c.ShowRaw(err, func() { (&worker{Worker: one}).print(c) })
 	})
 }
 
-func (w *worker) print(out io.Writer) error {
-	if err := printWorkers(out, []worker{*w}); err != nil {
-		return err
-	}
+func (w *worker) print(out io.Writer) {
+	printWorkers(out, []worker{*w})
 	if w.DiskError != nil {
 		fmt.Fprintln(out, "\nThe disk takes nothing new:", *w.DiskError)
 	}
-	t := cli.NewTable(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE")
-	for _, v := range w.VolumeList {
+	for row, v := range cli.Table(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE", w.VolumeList) {
 		kind := "follower"
 		if v.Primary {
 			kind = "primary"
@@ -230,13 +217,11 @@ func (w *worker) print(out io.Writer) error {
 		if !v.Verified {
 			kind += ", not whole yet"
 		}
-		fmt.Fprintf(t, "%d\t%d\t%s\t%s\t%s\n", v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes))
+		row(v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes))
 	}
-	fmt.Fprintln(t, "\nAT\tFROM\tTO\tCAUSE")
-	for _, c := range w.Transitions {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", c.At, c.From, c.To, c.Cause)
+	for row, c := range cli.Table(out, "\nAT\tFROM\tTO\tCAUSE", w.Transitions) {
+		row(c.At, c.From, c.To, c.Cause)
 	}
-	return t.Flush()
 }
 
 func removeWorkerCommand() *cli.Command {
@@ -266,19 +251,17 @@ printed as warnings.`,
 		if lost != "" {
 			brought = append([]string{"forced although " + lost}, brought...)
 		}
-		if c.JSON {
-			return c.PrintJSON(map[string]any{
-				"worker_id": id, "removed": true, "already": already,
-				"warnings": append([]string{}, brought...),
-			})
+		result := map[string]any{
+			"worker_id": id, "removed": true, "already": already, "warnings": append([]string{}, brought...),
 		}
 		said := " is out of the cluster for good"
 		if already {
 			said = " was out of the cluster before"
 		}
-		fmt.Fprintln(c, cmp.Or(w.Name, id)+said)
-		cli.PrintWarnings(c, brought)
-		return nil
+		return c.Show(result, nil, func() {
+			fmt.Fprintln(c, cmp.Or(w.Name, id)+said)
+			cli.PrintWarnings(c, brought)
+		})
 	})
 	cmd.Flags().BoolVar(&force, "force", false, "remove it even if that loses data")
 	return cmd

@@ -30,16 +30,11 @@ brake is not engaged.`,
 		Example: "  tiercel status\n  tiercel workers release-brake",
 	}, func(c *cli.Call) error {
 		holds, err := brakeHolds(c)
-		if err != nil {
-			return err
-		}
-		if !holds {
-			return c.Result(map[string]any{"released": false}, nil,
+		if err != nil || !holds {
+			return c.Result(map[string]any{"released": false}, err,
 				"the storm brake is not engaged: mass repair is not held back, and nothing was changed\n")
 		}
-		if err := c.Conn.ReleaseBrake(c.Context()); err != nil {
-			return err
-		}
-		return c.Result(map[string]any{"released": true}, nil, "mass repair goes on\n")
+		err = c.Conn.ReleaseBrake(c.Context())
+		return c.Result(map[string]any{"released": true}, err, "mass repair goes on\n")
 	})
 }

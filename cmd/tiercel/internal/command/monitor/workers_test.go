@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tiercel/httpapi/api"
 )
@@ -14,12 +13,12 @@ import (
 func TestPrintWorkers_SaysHowFarTheirCopiesAreBehind(t *testing.T) {
 	var out strings.Builder
 	behind, equal := int64(3<<19), int64(0)
-	require.NoError(t, printWorkers(&out, workersOf([]api.Worker{
+	printWorkers(&out, workersOf([]api.Worker{
 		{WorkerID: "n-1", State: "healthy", LagBytes: &behind, LagMs: new(int64(1250)),
 			WorkerReport: api.WorkerReport{TotalBytes: &behind}},
 		{WorkerID: "n-2", State: "degraded", MissedHeartbeats: 3, LagBytes: &equal}, {WorkerID: "n-3"},
 		{WorkerID: "n-4", State: "healthy", LagBytes: &equal},
-	})))
+	}))
 	assert.Regexp(t, `n-1 +healthy .* 1\.5 MiB, 1\.2 s `, out.String())
 	assert.Regexp(t, `n-2 +degraded \(3 missed\) .* none `, out.String())
 	assert.Regexp(t, `n-3 .* unknown `, out.String())

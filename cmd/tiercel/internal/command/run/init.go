@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -26,42 +25,35 @@ exit status is 0. It fails if they belong to different clusters.
 A node that starts without --join needs no init.`,
 		Example: "  tiercel init\n  tiercel init --wait --server https://node-1.example:8880 --tls-ca ca.crt",
 	}, func(c *cli.Call) error {
-		f, err := initCluster(c, c.KeepRaw(), c.Conn, wait, c.Quiet)
-		switch {
-		case err != nil || c.JSON:
-			return c.OrJSON(err)
-		case f.Already && len(f.NotJoined) > 0:
-			fmt.Fprintf(c, "cluster %s exists already; not joined yet: %s (their logs say why)\n",
-				f.ClusterID, strings.Join(f.NotJoined, ", "))
-		case f.Already:
-			fmt.Fprintf(c, "cluster %s exists already; nothing was changed\n", f.ClusterID)
-		case len(f.NotJoined) > 0:
-			fmt.Fprintf(c, "founded cluster %s; not joined yet: %s (their logs say why)\n",
-				f.ClusterID, strings.Join(f.NotJoined, ", "))
-		default:
-			fmt.Fprintf(c, "founded cluster %s; all nodes of --join have joined it\n", f.ClusterID)
-		}
-		return nil
+		f, err := initCluster(c, wait)
+		return c.ShowRaw(err, func() {
+			outcome, detail := "bootstrapped cluster "+f.ClusterID, "all nodes of --join have joined it"
+			if f.Already {
+				outcome, detail = "cluster "+f.ClusterID+" exists already", "nothing was changed"
+			}
+			if len(f.NotJoined) > 0 {
+				detail = "not joined yet: " + strings.Join(f.NotJoined, ", ") + " (their logs say why)"
+			}
+			fmt.Fprintf(c, "%s; %s\n", outcome, detail)
+		})
 	})
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all nodes are running, without a timeout")
 	return cmd
 }
 
 // initCluster calls Init. With wait it repeats the call while nodes cannot be reached, and prints each new reason.
-func initCluster(c *cli.Call, ctx context.Context, conn *tiercel.Client, wait, quiet bool) (api.Founding, error) {
+func initCluster(c *cli.Call, wait bool) (api.Founding, error) {
 	for last := ""; ; {
-		f, err := conn.Init(ctx)
+		f, err := c.Conn.Init(c.KeepRaw())
 		if code := model.CodeOf(err); !wait || code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {
 			return f, err
 		}
-		if reason := tiercel.Message(err); reason != last && !quiet {
+		if reason := tiercel.Message(err); reason != last && !c.Quiet {
 			last = reason
 			c.Note("waiting: " + reason)
 		}
-		select {
-		case <-ctx.Done():
+		if cli.Sleep(c.Context(), time.Second) != nil {
 			return f, err
-		case <-time.After(time.Second):
 		}
 	}
 }

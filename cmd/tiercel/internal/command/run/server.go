@@ -127,12 +127,9 @@ func explainServer(c *cli.Call) error {
 	if err != nil {
 		return cli.Usage(err)
 	}
-	if c.JSON {
-		return c.PrintJSON(list)
-	}
-	t := cli.NewTable(c, "SETTING\tVALUE\tFROM")
-	for _, e := range list {
-		fmt.Fprintf(t, "%s\t%s\t%s\n", e.Name, cmp.Or(e.Value, "-"), e.Source)
-	}
-	return t.Flush()
+	return c.Show(list, nil, func() {
+		for row, e := range cli.Table(c, "SETTING\tVALUE\tFROM", list) {
+			row(e.Name, cmp.Or(e.Value, "-"), e.Source)
+		}
+	})
 }

@@ -1,10 +1,9 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -148,18 +147,12 @@ func (f *benchFlags) options(c *cli.Call) (load.Options, error) {
 // directory returns a new, unique directory below the prefix.
 func (f *benchFlags) directory() (string, error) {
 	random := make([]byte, 4)
-	if _, err := rand.Read(random); err != nil {
-		return "", fmt.Errorf("cannot generate a name for the files' directory: %w", err)
-	}
-	dir := strings.TrimSuffix(f.prefix, "/") + "/" + time.Now().UTC().Format("20060102-150405") +
-		"-" + hex.EncodeToString(random) + "/"
+	_, _ = rand.Read(random) // it never fails
+	dir := fmt.Sprintf("%s/%s-%x/", strings.TrimSuffix(f.prefix, "/"),
+		time.Now().UTC().Format("20060102-150405"), random)
 	// With room for the names of files below it.
 	if err := model.CheckPath(dir + strings.Repeat("f", 24)); err != nil {
-		var e *model.Error
-		if errors.As(err, &e) {
-			return "", cli.Usagef("--prefix %q is not a directory: %s", f.prefix, e.Message)
-		}
-		return "", err
+		return "", cli.Usagef("--prefix %q is not a directory: %s", f.prefix, cli.Reason(err))
 	}
 	return dir, nil
 }
@@ -174,7 +167,7 @@ func bench(c *cli.Call, keep bool, o load.Options) error {
 		return cli.NewClient(one)
 	}
 	if !c.Quiet {
-		o.Note = func(text string) { c.Note(text) }
+		o.Note = c.Note
 	}
 	workloads := load.Workloads()
 	if len(c.Args) > 0 {
@@ -189,17 +182,12 @@ func bench(c *cli.Call, keep bool, o load.Options) error {
 	}
 	report := load.Run(ctx, workloads, o)
 	printed := printBench(c, conn.Server(), keep, &report)
-	cleaned := error(nil)
 	if !keep {
-		cleaned = removeBench(c, &report)
+		if err := removeBench(c, &report); err != nil {
+			return err
+		}
 	}
-	switch {
-	case printed != nil:
-		return fmt.Errorf("cannot write the result: %w", printed)
-	case cleaned != nil:
-		return cleaned
-	}
-	return benchOutcome(&report)
+	return cmp.Or(printed, benchOutcome(&report))
 }
 
 // cleaningPasses limits how often the cleanup lists the directory. An interrupted write can arrive after the first

@@ -1,10 +1,10 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
@@ -33,16 +33,13 @@ func printBench(c *cli.Call, server string, kept bool, report *load.Report) erro
 	}
 	fmt.Fprintf(c, "%s, %s of %s each\n\n", server, cli.Count(report.Connections, "connection"),
 		cli.Bytes(report.SizeBytes))
-	t := cli.NewTable(c,
-		"WORKLOAD\tSECONDS\tREQUESTS\tERRORS\tRETRIED\tREQ/S\tMB/S\tP50 MS\tP90 MS\tP99 MS\tP99.9 MS\tMAX MS")
-	for _, w := range report.Workloads {
-		benchRow(t, string(w.Workload), strconv.FormatFloat(w.Seconds, 'f', 1, 64), &w.Figures)
+	for row, w := range cli.Table(c,
+		"WORKLOAD\tSECONDS\tREQUESTS\tERRORS\tRETRIED\tREQ/S\tMB/S\tP50 MS\tP90 MS\tP99 MS\tP99.9 MS\tMAX MS",
+		report.Workloads) {
+		row(w.Workload, strconv.FormatFloat(w.Seconds, 'f', 1, 64), benchCells(&w.Figures))
 		for _, p := range w.Parts {
-			benchRow(t, "  "+p.Operation, "", &p.Figures)
+			row("  "+p.Operation, "", benchCells(&p.Figures))
 		}
-	}
-	if err := t.Flush(); err != nil {
-		return err
 	}
 	fmt.Fprintln(c)
 	for _, w := range report.Workloads {
@@ -56,12 +53,12 @@ func printBench(c *cli.Call, server string, kept bool, report *load.Report) erro
 	return nil
 }
 
-func benchRow(t *tabwriter.Writer, name, seconds string, f *load.Figures) {
+func benchCells(f *load.Figures) string {
 	latency := "-\t-\t-\t-\t-"
 	if l := f.LatencyMs; f.Requests > 0 {
 		latency = fmt.Sprintf("%.2f\t%.2f\t%.2f\t%.2f\t%.2f", l.P50, l.P90, l.P99, l.P999, l.Max)
 	}
-	fmt.Fprintf(t, "%s\t%s\t%d\t%d\t%d\t%.0f\t%.1f\t%s\n", name, seconds, f.Requests, sumOf(f.Errors), sumOf(f.Retried),
+	return fmt.Sprintf("%d\t%d\t%d\t%.0f\t%.1f\t%s", f.Requests, sumOf(f.Errors), sumOf(f.Retried),
 		f.RequestsPerSecond, f.BytesPerSecond/1e6, latency)
 }
 
@@ -136,9 +133,6 @@ func benchOutcome(report *load.Report) error {
 	if report.OK() {
 		return nil
 	}
-	why := report.Stopped
-	if why == "" {
-		why = cli.Count(report.Unfinished(), "request") + " cut off"
-	}
-	return cli.Reported(model.CodeOutcomeUnknown, "%s", why)
+	return cli.Reported(model.CodeOutcomeUnknown, "%s",
+		cmp.Or(report.Stopped, cli.Count(report.Unfinished(), "request")+" cut off"))
 }

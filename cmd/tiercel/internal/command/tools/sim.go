@@ -15,16 +15,10 @@ import (
 
 // simFlags of the simulation.
 type simFlags struct {
-	seed    uint64
-	runs    uint64
-	nodes   int
-	clients int
-	ops     int
-	count   int
-	faults  []string
-	horizon time.Duration
-	log     bool
-	trace   bool
+	simtest.Params
+	seed, runs uint64
+	faults     []string
+	log, trace bool
 }
 
 func simCommand() *cli.Command {
@@ -49,12 +43,12 @@ Kinds of faults (--faults takes parts of these names, default all):
 	flags := cmd.Flags()
 	flags.Uint64Var(&f.seed, "seed", 1, "seed of the first run")
 	flags.Uint64Var(&f.runs, "runs", 1, "number of consecutive seeds to run")
-	flags.IntVar(&f.nodes, "nodes", 3, "nodes of the cluster, 1 to 50")
-	flags.IntVar(&f.clients, "clients", 4, "clients that write and read")
-	flags.IntVar(&f.ops, "operations", 25, "operations of each client")
-	flags.IntVar(&f.count, "fault-count", 5, "faults of one run")
+	flags.IntVar(&f.Nodes, "nodes", 3, "nodes of the cluster, 1 to 50")
+	flags.IntVar(&f.Clients, "clients", 4, "clients that write and read")
+	flags.IntVar(&f.Operations, "operations", 25, "operations of each client")
+	flags.IntVar(&f.FaultCount, "fault-count", 5, "faults of one run")
 	flags.StringSliceVar(&f.faults, "faults", nil, "kinds of faults, by parts of their names")
-	flags.DurationVar(&f.horizon, "horizon", 12*time.Second, "virtual time in which faults happen")
+	flags.DurationVar(&f.Horizon, "horizon", 12*time.Second, "virtual time in which faults happen")
 	flags.BoolVar(&f.log, "log", false, "write what the nodes log to standard error")
 	flags.BoolVar(&f.trace, "trace", false, "write every event to standard error")
 	return cmd
@@ -69,19 +63,18 @@ const (
 
 func (f *simFlags) params(c *cli.Call) (simtest.Params, error) {
 	switch {
-	case f.nodes < 1 || f.nodes > maxSimNodes:
-		return simtest.Params{}, fmt.Errorf("--nodes is %d; it must be 1 to %d", f.nodes, maxSimNodes)
-	case f.clients < 1 || f.clients > maxSimClients:
-		return simtest.Params{}, fmt.Errorf("--clients is %d; it must be 1 to %d", f.clients, maxSimClients)
-	case f.ops < 1 || f.ops > maxSimOps:
-		return simtest.Params{}, fmt.Errorf("--operations is %d; it must be 1 to %d", f.ops, maxSimOps)
-	case f.runs < 1 || f.count < 0 || f.horizon <= 0:
+	case f.Nodes < 1 || f.Nodes > maxSimNodes:
+		return simtest.Params{}, fmt.Errorf("--nodes is %d; it must be 1 to %d", f.Nodes, maxSimNodes)
+	case f.Clients < 1 || f.Clients > maxSimClients:
+		return simtest.Params{}, fmt.Errorf("--clients is %d; it must be 1 to %d", f.Clients, maxSimClients)
+	case f.Operations < 1 || f.Operations > maxSimOps:
+		return simtest.Params{}, fmt.Errorf("--operations is %d; it must be 1 to %d", f.Operations, maxSimOps)
+	case f.runs < 1 || f.FaultCount < 0 || f.Horizon <= 0:
 		return simtest.Params{}, errors.New("--runs and --horizon must be positive, --fault-count not negative")
 	}
-	faults, err := simtest.FaultsNamed(f.faults, f.nodes)
-	p := simtest.Params{
-		Nodes: f.nodes, Clients: f.clients, Operations: f.ops, Horizon: f.horizon, Faults: faults, FaultCount: f.count,
-	}
+	faults, err := simtest.FaultsNamed(f.faults, f.Nodes)
+	p := f.Params
+	p.Faults = faults
 	if f.log {
 		p.Log = slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
@@ -143,7 +136,7 @@ func simulatedJSON(c *cli.Call, seed uint64, out *simtest.Outcome, same bool) er
 func (f *simFlags) replay(out io.Writer, seed uint64) {
 	command := fmt.Sprintf(
 		"tiercel sim --seed %d --nodes %d --clients %d --operations %d --fault-count %d --horizon %v",
-		seed, f.nodes, f.clients, f.ops, f.count, f.horizon)
+		seed, f.Nodes, f.Clients, f.Operations, f.FaultCount, f.Horizon)
 	if len(f.faults) > 0 {
 		command += fmt.Sprintf(" --faults %q", strings.Join(f.faults, ","))
 	}
