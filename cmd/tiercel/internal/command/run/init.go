@@ -42,7 +42,7 @@ A node that starts without --join needs no init.`,
 }
 
 // initCluster calls Init. With wait it repeats the call while nodes cannot be reached, and prints each new reason.
-func initCluster(c *cli.Call, wait bool) (api.Founding, error) {
+func initCluster(c *cli.Call, wait bool) (api.InitResult, error) {
 	for last := ""; ; {
 		f, err := c.Conn.Init(c.KeepRaw())
 		if code := model.CodeOf(err); !wait || code != model.CodeUnavailable && code != model.CodeDeadlineExceeded {

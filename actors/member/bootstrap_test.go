@@ -21,18 +21,18 @@ func TestMember_FoundsOnceAndOnlyIfItWasChosenByItsID(t *testing.T) {
 		Path: "member", NodePath: "node", Join: []string{"a", "b"}, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: time.Hour, MasterInterval: time.Hour,
 		Identity: func() datadir.NodeFile { return datadir.NodeFile{Joined: true} },
-		Found: func(model.ClusterID) error {
+		Bootstrap: func(model.ClusterID) error {
 			founded++
 			return nil
 		},
 	})
 	pid, err := rt.SpawnRoot("member", func() runtime.Actor { return m })
 	require.NoError(t, err)
-	choose := func(name, founder string) {
+	choose := func(name, chosen string) {
 		_, err := rt.SpawnRoot(name, func() runtime.Actor {
 			return scripted(func(ctx *runtime.Context, msg any) {
 				if _, reply := msg.(*messages.AskFoundingReply); !reply {
-					ctx.Request(pid, &messages.AskFounding{Founder: founder})
+					ctx.Request(pid, &messages.AskFounding{Founder: chosen})
 				}
 			})
 		})
