@@ -196,7 +196,7 @@ func TestToken_InTheClearToAnotherMachineIsWarnedOf(t *testing.T) {
 				a.Run(ctx, rootCommand(), args)
 				cancel()
 				assert.Equal(t, warned && !quiet,
-					strings.Contains(stderr.String(), "without TLS, and others on the way can read it"), "%s by %s: %s",
+					strings.Contains(stderr.String(), "without TLS, and can be intercepted"), "%s by %s: %s",
 					server, how, stderr.String())
 				assert.Empty(t, stdout.String())
 			}

@@ -38,5 +38,5 @@ func TestActed_WhatIsDoneToADirectoryIsInItsAuditLogAndAPlanIsNot(t *testing.T) 
 	require.NoError(t, os.WriteFile(filepath.Join(unwritable, "audit"), nil, 0o600))
 	o := c.run("recover", "--worker", "--data-dir", unwritable, "--yes")
 	assert.Equal(t, cli.ExitDone, o.status, "it is done: %s", o.stderr)
-	assert.Contains(t, o.stderr, "warning: what recover --worker did to "+unwritable+" is not in its audit log")
+	assert.Contains(t, o.stderr, "warning: recover --worker changed "+unwritable+", but could not write its audit log")
 }

@@ -87,7 +87,7 @@ func TestCompletion_KnowsTheWordsOfFlagsAndAsksNobody(t *testing.T) {
 func TestHelpAndCompletion_OfWhatIsNotThereIsWrongUsage(t *testing.T) {
 	c := newShell(t)
 	for line, want := range map[string]string{
-		"completion tcsh": `there is no completion for "tcsh"; there is one for bash, fish, powershell, zsh`,
+		"completion tcsh": `there is no completion for "tcsh"; choose from bash, fish, powershell, zsh`,
 		"completion":      "a shell is missing",
 		"help nosuch":     "unknown command \"nosuch\" for \"tiercel\"; choose from actors, audit, backup, ",
 		"help stauts":     "did you mean status?",

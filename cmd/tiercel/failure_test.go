@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -111,4 +112,18 @@ func TestFailures_WithOutputJSONAreJSON(t *testing.T) {
 func failureOf(code, message string) (f failure) {
 	f.Error.Code, f.Error.Message = code, message
 	return f
+}
+
+func TestFailures_AResultThatCannotBeWrittenFailsTheCommand(t *testing.T) {
+	c := newShell(t)
+	c.server.Store("/a", "1")
+	closed, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	require.NoError(t, err)
+	require.NoError(t, closed.Close())
+	for _, line := range []string{"config keys", "status", "status -o json", "ls /"} {
+		var stderr strings.Builder
+		a := &cli.App{Stdout: closed, Stderr: &stderr, Environ: c.environ}
+		assert.Equal(t, cli.ExitFailed, a.Run(t.Context(), rootCommand(), strings.Fields(line)), line)
+		assert.Contains(t, stderr.String(), os.ErrClosed.Error(), line)
+	}
 }

@@ -28,7 +28,7 @@ func aJob(state, done string) string {
 }
 
 const aPlan = `{"dry_run":true,"plan":[{"volume_id":3,"from":"n-1","to":"n-2","bytes":2048,"why":"n-1 is fuller"}],` +
-	`"plan_bytes":1048576,"plan_items":3,"estimate_seconds":61,"blockers":["n-3 is away"]}`
+	`"plan_bytes":1048576,"plan_items":3,"estimate_seconds":61,"blockers":["n-3 is down"]}`
 
 // lines collapses runs of spaces, so that tests do not count them.
 func lines(text string) string {
@@ -45,7 +45,7 @@ func TestRebalance_StartsOrSaysWhatItWouldDo(t *testing.T) {
 	assert.Equal(t, `VOLUME FROM TO SIZE WHY
 3 n-1 n-2 2.0 KiB n-1 is fuller
 and 2 more
-in the way: n-3 is away
+blocked: n-3 is down
 3 volume moves planned, 1.0 MiB, in about 1m1s`, lines(c.must("rebalance", "--dry-run")))
 	assert.Equal(t, `drain 9 of n-1: running, 25.0 %, 1.0 KiB of 4.0 KiB, 2.0 KiB/s, 4s left; waits: n-2 is full
 'tiercel jobs 9 --watch' shows its progress`, lines(c.must("rebalance", "--limit", "50MiB/s")))
@@ -68,7 +68,7 @@ func TestWatch_FollowsAJobToItsEndWithALineForEachChange(t *testing.T) {
 	assert.Equal(t, `drain 9 of n-1: running, 25.0 %, 0 B of 4.0 KiB, 2.0 KiB/s, 4s left; waits: n-2 is full
 drain 9 of n-1: paused, 25.0 %, 1.0 KiB of 4.0 KiB; waits: n-2 is full
 drain 9 of n-1: done, 25.0 %, 4.0 KiB of 4.0 KiB
-n-1 holds nothing any more: 'tiercel workers remove n-1' takes it out of the cluster, 'tiercel drain n-1 --cancel' gives it new content again`, lines(c.must("drain", "n-1", "--watch", "--every", "10ms")))
+n-1 is empty: 'tiercel workers remove n-1' removes it from the cluster, 'tiercel drain n-1 --cancel' lets it accept new data`, lines(c.must("drain", "n-1", "--watch", "--every", "10ms")))
 
 	c.server.Say("GET /cluster/jobs/9", said(aJob("running", "0")), said(aJob("cancelled", "1024")))
 	o := c.run("jobs", "9", "--watch", "--every", "10ms", "--output", "json")
@@ -119,7 +119,7 @@ func TestWatch_WithoutAnIDFollowsAllThatHaveNotEnded(t *testing.T) {
 		list(strings.Replace(aJob("done", "4096"), `"quarantined":[]`,
 			`"quarantined":[{"volume_id":5,"reason":"damaged"}]`, 1), old))
 	o := c.run("jobs", "--watch", "--every", "10ms")
-	assert.Equal(t, cli.ExitFailed, o.status, "something was set aside")
+	assert.Equal(t, cli.ExitFailed, o.status, "a volume was quarantined")
 	assert.Contains(t, o.stderr, "1 item could not be done")
 	assert.NotContains(t, o.stdout, "repair", "it had ended before")
 	assert.Contains(t, o.stdout, "drain 9 of n-1: done")
@@ -154,12 +154,12 @@ func TestJobs_AreListedShownAndSteered(t *testing.T) {
 func TestDrain_IsCancelledWithOrWithoutAJob(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("DELETE /cluster/workers/n-1/drain", clienttest.Answer{Status: 204})
-	assert.Equal(t, "n-1 takes new content again\n", c.must("drain", "n-1", "--cancel"))
+	assert.Equal(t, "n-1 accepts new data again\n", c.must("drain", "n-1", "--cancel"))
 	assert.JSONEq(t, `{"worker_id":"n-1","draining":false}`, c.must("drain", "n-1", "--cancel", "-o", "json"))
 	c.server.Say("DELETE /cluster/workers/n-1/drain", said(aJob("cancelled", "1")))
 	assert.JSONEq(t, aJob("cancelled", "1"), c.must("drain", "n-1", "--cancel", "-o", "json"))
 	c.server.Say("POST /cluster/workers/n-1/drain", said(aPlan))
-	assert.Contains(t, c.must("drain", "n-1", "--dry-run"), "in the way: n-3 is away")
+	assert.Contains(t, c.must("drain", "n-1", "--dry-run"), "blocked: n-3 is down")
 	c.server.Say("POST /cluster/scrub", clienttest.Answer{Status: 202, Body: aJob("running", "1")})
 	assert.Contains(t, c.must("scrub", "--limit", "1KiB"), "'tiercel jobs 9 --watch'")
 	asked := c.server.Asked

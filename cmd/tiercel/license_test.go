@@ -129,7 +129,7 @@ func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
 		"license verify":           "missing argument FILE",
 		"license install":          "missing argument FILE",
 		"license keygen":           "--out FILE is missing",
-		"dev --license-level gold": "none of free, standard, professional and enterprise",
+		"dev --license-level gold": "not one of free, standard, professional and enterprise",
 	} {
 		o := c.run(strings.Fields(line)...)
 		assert.Equal(t, cli.ExitUsage, o.status, line)

@@ -24,8 +24,8 @@ func main() {
 // process and its group.
 const sameSignal = time.Second
 
-// stopOnSignal returns a context that the first signal ends. A later one ends the process at
-// once, unless it comes within sameSignal.
+// stopOnSignal returns a context that the first signal cancels. A later signal exits the process
+// immediately, unless it comes within sameSignal.
 func stopOnSignal(signals <-chan os.Signal, stderr io.Writer, exit func(int)) context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
@@ -34,7 +34,7 @@ func stopOnSignal(signals <-chan os.Signal, stderr io.Writer, exit func(int)) co
 		cancel()
 		for range signals {
 			if time.Since(first) >= sameSignal {
-				fmt.Fprintln(stderr, "tiercel: stopped at once by a second signal")
+				fmt.Fprintln(stderr, "tiercel: stopped immediately by a second signal")
 				exit(cli.ExitFailed)
 				return
 			}

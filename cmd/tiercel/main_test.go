@@ -117,7 +117,7 @@ func TestFailures_EndWithStatus1AndNameTheFile(t *testing.T) {
 	c.server.Store("/b", "2")
 	o = c.run("mv", "/a", "/b")
 	assert.Equal(t, cli.ExitFailed, o.status)
-	assert.Contains(t, o.stderr, "--overwrite replaces what is at TO")
+	assert.Contains(t, o.stderr, "--overwrite replaces existing files at TO")
 	c.must("mv", "/a", "/b", "--overwrite")
 	assert.Equal(t, map[string]string{"/b": "1"}, c.server.Files())
 

@@ -27,11 +27,11 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 			`n-1"]}`,
 			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1"},
 		{`{"state":"no_master","warnings":["a node is starting"]}`,
-			"warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
-		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait some seconds, and ask again"},
-		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  helps: tiercel workers"},
+			"warning: there is no master: a node is starting\n  to do: wait a few seconds and try again"},
+		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait a few seconds and try again"},
+		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  fix: tiercel workers"},
 		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
-			"critical: all is full\n  to do: delete files\n  helps: df"},
+			"critical: all is full\n  to do: delete files\n  fix: df"},
 	} {
 		cl := newShell(t)
 		cl.server.Say("GET /cluster/status", said(c.status))
@@ -59,7 +59,7 @@ func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
 	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"name":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
 	assert.Equal(t, "1 of 2 workers is down: east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
-		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
+		"start the workers that are down; 'tiercel workers remove WORKER' removes one that is permanently lost",
 		firstLines(out, 2))
 	assert.Regexp(t, `east-2 +decommissioned \(unplanned\), no heartbeat for [0-9]+h`, out)
 }
@@ -88,7 +88,7 @@ func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
 	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`),
 		said(`{"jobs":[`+aJob("running", "1")+`,`+
 			done+`,{"job_id":"6","kind":"scrub","state":"done","blockers":["a copy is damaged"]}]}`))
-	assert.Equal(t, "nothing is under way, and nothing has failed\n1 job done: --all shows them, too\n", c.must("jobs"))
+	assert.Equal(t, "no jobs are in progress, and none has failed\n1 job done; --all includes finished jobs\n", c.must("jobs"))
 	out := c.must("jobs")
 	assert.Equal(t,
 		"scrub 6: it has ended, and leaves: a copy is damaged\n  to do: see 'tiercel jobs 6'", firstLines(out, 2))

@@ -23,7 +23,7 @@ func TestTier_ShowsAndSets(t *testing.T) {
 
 	c.server.Say("PUT /tiers/3/config", said(`{"id":3,"name":"rebuildable","copies":2,"job_id":"21"}`))
 	assert.Contains(t, c.must("tier", "set", "3", "--copies", "2", "--min-copies", "default", "--disk", "default",
-		"--prefix", "/a/", "--prefix", "/b/", "--suffix", ""), "job 21 adapts the copies")
+		"--prefix", "/a/", "--prefix", "/b/", "--suffix", ""), "job 21 adjusts the number of copies")
 	asked := c.server.Asked
 	assert.JSONEq(t, `{"copies":2,"min_copies":null,"disk_preference":null,"prefixes":["/a/","/b/"],"suffixes":[]}`,
 		asked[len(asked)-1].Body)
@@ -173,7 +173,7 @@ WORKER FREE ×0.40 DISK ×0.30 LOAD ×0.20 LATENCY ×0.10 OPEN SCORE CHOSEN
 n-1 1.00 0.50 0.25 0.75 2 0.60 1
 n-2 0.00 0.00 0.00 0.00 0 0.00 no: draining, it is being drained
 
-a write goes now to one of
+a new write goes to one of
 volume 5, 7 on n-1
 volume 6 on n-2, n-1`, lines(c.must("explain", "/models/a", "--size", "2GiB", "--tier", "2", "--from", "n-3")))
 	assert.Equal(t,
@@ -190,7 +190,7 @@ func TestReplication_ShowsDebtAndLag(t *testing.T) {
 1 critical 1 2 0 1 0 0 2.0 KiB 7s
 2 important 1 0 0 0 0 0 0 B -
 tier 2: n-2 is 512 B behind, by 6 ms
-2 operations under way or wanted`, lines(c.must("replication")))
+2 operations in progress or pending`, lines(c.must("replication")))
 }
 
 func TestStatus_ShowsDebtByTierAndAge(t *testing.T) {

@@ -241,7 +241,7 @@ func TestServerCheck_ReadsTheFilesThatAreNamed(t *testing.T) {
 	o := c.run("server", "--check", "--disk-type", "tape", "--license", missing("license"))
 	assert.Equal(t, cli.ExitUsage, o.status)
 	for _, want := range []string{`"tape" is not one of`, missing("license")} {
-		assert.Contains(t, o.stderr, want, "all problems at once")
+		assert.Contains(t, o.stderr, want, "all problems together")
 	}
 }
 
@@ -274,7 +274,7 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 	assert.Contains(t, c.run("tier", "move", "1", "/a/none").stderr, "tiercel: move to tier 1: ",
 		"in the words of the command")
 	for line, want := range map[string]string{
-		"tier move 4 /a": "is not 1", "tier move 1": "at least one PATH", "tier move 1 a": "is not a path",
+		"tier move 4 /a": "is not 1", "tier move 1": "missing argument PATH", "tier move 1 a": "is not a path",
 		"tier move 1 /a/": "is not a path",
 	} {
 		o := c.run(strings.Fields(line)...)
@@ -286,7 +286,7 @@ func TestTierMove_GoesOnBehindWhatTheServerReached(t *testing.T) {
 func TestReleaseBrake_SaysThatItIsReleasedOrWhyNot(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("POST /cluster/storm-brake/release", said(`{}`), clienttest.Answer{Status: 409, Body: "conflict"})
-	assert.Equal(t, "mass repair goes on\n", c.must("workers", "release-brake"))
+	assert.Equal(t, "mass repair continues\n", c.must("workers", "release-brake"))
 	assert.Equal(t, cli.ExitFailed, c.run("workers", "release-brake").status)
 }
 
@@ -297,7 +297,7 @@ func TestTierMove_OfADirectorySaysWhatTakesIt(t *testing.T) {
 	o := c.run("tier", "move", "3", "/a")
 	assert.Equal(t, cli.ExitFailed, o.status)
 	assert.Equal(t,
-		"tiercel: tier move: there is no file /a, but there are files below it; -r /a/ takes them all (not_found)\n",
+		"tiercel: tier move: there is no file /a, but there are files below it; -r /a/ moves them all (not_found)\n",
 		o.stderr)
 	assert.Equal(t,
 		"tiercel: move to tier 3: refused by the test (not_found)\n", c.run("tier", "move", "3", "/b").stderr)

@@ -15,7 +15,7 @@ func TestWorkers_ThoseThatLeftAreShownWhenAskedFor(t *testing.T) {
 	c.server.Say("GET /cluster/workers", said(list))
 	out := c.must("workers")
 	assert.NotContains(t, out, "n-2")
-	assert.Contains(t, out, "1 worker that left the cluster for good: --all shows them, too")
+	assert.Contains(t, out, "1 worker removed from the cluster; --all includes removed workers")
 	assert.Contains(t, c.must("workers", "--all"), "n-2")
 	assert.Contains(t, c.must("workers", "--output", "json"), "n-2")
 }
@@ -26,7 +26,8 @@ func TestWorkersRemove_SaysWhatTheClusterCannotGiveWithoutIt(t *testing.T) {
 		said(`{"worker_id":"n-1","state":"left"}`))
 	c.server.Say("GET /cluster/status", said(`{"warnings":["old"]}`), said(`{"warnings":["old","two stay"]}`))
 	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 204})
-	assert.Equal(t, "n-1 is out of the cluster for good\nwarning: two stay\n", c.must("workers", "remove", "n-1"))
+	assert.Equal(t, "n-1 was permanently removed from the cluster\nwarning: two stay\n",
+		c.must("workers", "remove", "n-1"))
 	assert.JSONEq(t, `{"worker_id":"n-1","removed":true,"already":true,"warnings":[]}`,
 		c.must("workers", "remove", "n-1", "--output", "json"))
 }
@@ -36,10 +37,12 @@ func TestWorkersRemove_ByForceSaysWhatIsLost(t *testing.T) {
 	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 409, Body: "conflict"},
 		clienttest.Answer{Status: 204}, clienttest.Answer{Status: 204})
 	assert.Equal(t,
-		"n-1 is out of the cluster for good\nwarning: forced although remove n-1: refused by the test (conflict)\n",
+		"n-1 was permanently removed from the cluster\n"+
+			"warning: forced despite this error: remove n-1: refused by the test (conflict)\n",
 		c.must("workers", "remove", "n-1", "--force"))
 	assert.Equal(t,
-		"n-1 is out of the cluster for good\n", c.must("workers", "remove", "n-1", "--force"), "nothing was in the way")
+		"n-1 was permanently removed from the cluster\n", c.must("workers", "remove", "n-1", "--force"),
+		"nothing blocked it")
 	var deletes []string
 	for _, a := range c.server.Asked {
 		if strings.HasPrefix(a.Line, "DELETE") {

@@ -59,7 +59,7 @@ func (c *Call) connect() (err error) {
 	}
 	if o.Token != "" && !c.Quiet && inClear(o.Server) {
 		c.Note("warning: the token goes to " + o.Server +
-			" without TLS, and others on the way can read it; use https:// (see 'tiercel certs --help')")
+			" without TLS, and can be intercepted; use https:// (see 'tiercel certs --help')")
 	}
 	c.Options = o
 	c.Conn, err = NewClient(o)
@@ -94,7 +94,7 @@ func tenantElsewhere(c *Command) string {
 	case c.Name() == "quota":
 		return ", or see 'tiercel quota list TENANT'"
 	case strings.Contains(c.Use, "TENANT"):
-		return ", and give TENANT without it"
+		return ", and give TENANT as an argument"
 	}
 	return ""
 }

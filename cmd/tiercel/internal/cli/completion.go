@@ -19,7 +19,7 @@ func completeValues(root *Command) {
 		completion.Args = cobra.ArbitraryArgs
 		completion.RunE = func(c *Command, args []string) error {
 			if len(args) > 0 {
-				return Usagef("there is no completion for %q; there is one for %s", args[0],
+				return Usagef("there is no completion for %q; choose from %s", args[0],
 					strings.Join(subcommandsOf(c), ", "))
 			}
 			return &UsageError{Err: errors.New("a shell is missing"), Hint: c.UsageString()}

@@ -44,7 +44,7 @@ func unknownCommand(c *Command, args []string) error {
 	word := args[0]
 	if word == "mkdir" {
 		return errors.New(
-			"unknown command \"mkdir\": a directory exists only while it holds files, and 'tiercel put' makes it")
+			"unknown command \"mkdir\": a directory exists only while it holds files, and 'tiercel put' creates it")
 	}
 	if line, known := elsewhere[strings.ToLower(word)]; known {
 		line = strings.Join(strings.Fields(strings.Replace(line, "ARGS", strings.Join(args[1:], " "), 1)), " ")

@@ -102,7 +102,7 @@ func (j *Job) Print(out io.Writer) {
 		fmt.Fprintln(out, waits+b)
 	}
 	for _, q := range j.Quarantined {
-		fmt.Fprintf(out, "set aside: volume %d: %s\n", q.VolumeID, q.Reason)
+		fmt.Fprintf(out, "quarantined: volume %d: %s\n", q.VolumeID, q.Reason)
 	}
 	if next := j.next(); next != "" {
 		fmt.Fprintln(out, next)
@@ -118,8 +118,8 @@ func (j *Job) next() string {
 	if j.Kind != "drain" || j.State != "done" || len(j.Quarantined) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s holds nothing any more: 'tiercel workers remove %[1]s' takes it out of the cluster, "+
-		"'tiercel drain %[1]s --cancel' gives it new content again", j.worker())
+	return fmt.Sprintf("%s is empty: 'tiercel workers remove %[1]s' removes it from the cluster, "+
+		"'tiercel drain %[1]s --cancel' lets it accept new data", j.worker())
 }
 
 func printMoves(out io.Writer, moves []api.Move) {
@@ -141,7 +141,7 @@ func (p *plan) print(out io.Writer) {
 		fmt.Fprintf(out, "and %d more\n", more)
 	}
 	for _, b := range p.Blockers {
-		fmt.Fprintln(out, "in the way: "+b)
+		fmt.Fprintln(out, "blocked: "+b)
 	}
 	if p.PlanItems == 0 {
 		fmt.Fprintln(out, "nothing would move")

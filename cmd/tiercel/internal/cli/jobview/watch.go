@@ -126,7 +126,6 @@ func (v *watchView) job(j *Job) error {
 		return nil
 	}
 	v.lastPrinted[j.JobID] = line
-
 	if v.bar != nil {
 		_ = v.bar.Clear()
 	}

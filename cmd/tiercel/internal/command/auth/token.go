@@ -148,7 +148,7 @@ func parseExpiry(text string, now time.Time) (time.Time, error) {
 		return at, fmt.Errorf("%w, nor a duration from now, such as 90d or 12h", err)
 	}
 	if !at.After(now) {
-		return at, fmt.Errorf("%q is over already", text)
+		return at, fmt.Errorf("%q is in the past", text)
 	}
 	return at.UTC().Truncate(time.Second), nil
 }
@@ -205,7 +205,7 @@ func printTokens(c *cli.Call, list []shownToken) {
 			expires = t.Expires.UTC().Format(time.RFC3339)
 		}
 		if t.Expired {
-			expires += ", over"
+			expires += ", expired"
 		}
 		row(t.Name, t.Role, bound, expires)
 	}
@@ -228,8 +228,8 @@ the reload ('tiercel audit --action "reload tokens"') and later uses of the toke
 		err := tokens.Remove(file, c.Args[0])
 		return c.Show(map[string]any{"name": c.Args[0], "file": file, "revoked": true}, err, func() {
 			fmt.Fprintf(c, "revoked %s in %s\n", c.Args[0], file)
-			c.Notef("note: nodes that read %s refuse it within seconds; give the file to those that read another "+
-				"copy. 'tiercel token list --file %[1]s' shows who is left", file)
+			c.Notef("note: nodes that read %s refuse it within seconds; give the file to nodes that read another "+
+				"copy. 'tiercel token list --file %[1]s' lists the remaining tokens", file)
 		})
 	})
 }

@@ -18,7 +18,7 @@ func whoamiCommand() *cli.Command {
 		return c.Show(who, err, func() {
 			name := who.Name
 			if !who.Authenticated {
-				name += ": this server asks for no token"
+				name += ": this server does not require a token"
 			}
 			fmt.Fprintf(c, "name     %s\nrole     %s\ntenant   %s\nexpires  %s\n", name, who.Role,
 				cmp.Or(cli.Text(who.Tenant), "none: the whole cluster"), cmp.Or(cli.Text(who.ExpiresAt), "never"))

@@ -23,7 +23,7 @@ func acted(c *cli.Call, dir string, node model.NodeID, subcommand, detail string
 	log := audit.Open(dir, string(node), slog.New(slog.DiscardHandler))
 	log.Write(httpapi.Action{At: time.Now(), Route: subcommand, Outcome: outcome, Detail: detail})
 	for _, warning := range log.Warnings() {
-		c.Notef("warning: what %s did to %s is not in its audit log: %s", subcommand, dir, warning)
+		c.Notef("warning: %s changed %s, but could not write its audit log: %s", subcommand, dir, warning)
 	}
 	if err := log.Close(); err != nil {
 		c.Notef("warning: the audit log of %s: %s", dir, err)

@@ -67,7 +67,7 @@ func fsckCatalog(r *fsck.Report) string {
 	case !withCatalog(r):
 		return "none that can be read"
 	case r.LogLast < r.LogFirst || r.LogLast == 0:
-		return fmt.Sprintf("snapshot at %d, nothing in the log behind it, checked at %d", r.Snapshot, r.Applied)
+		return fmt.Sprintf("snapshot at %d, no later log entries, checked at %d", r.Snapshot, r.Applied)
 	}
 	return fmt.Sprintf("snapshot at %d, log %d to %d, checked at %d", r.Snapshot, r.LogFirst, r.LogLast, r.Applied)
 }

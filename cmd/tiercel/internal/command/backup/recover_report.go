@@ -44,7 +44,7 @@ func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 			name = ""
 		}
 	case r.Generation == 0:
-		row("next", "nothing was changed; repeat with --yes when this node is stopped, and its cluster goes on "+
+		row("next", "nothing was changed; repeat with --yes when this node is stopped, and its cluster runs "+
 			"without it, or was recovered or restored elsewhere")
 	default:
 		row("next", "nothing was changed; repeat with --yes when every node of the cluster is stopped")

@@ -64,7 +64,7 @@ func takeoverDone(t *actors.Takeover) string {
 	done := fmt.Sprintf("made the only voter, at generation %d, fork %s, after log index %d; left behind %s",
 		t.Generation, t.Fork, t.At, cli.Count(len(t.Superseded), "member"))
 	if t.Left != nil {
-		done += fmt.Sprintf(", who alone hold %s with %s, of %s", cli.Count(t.Left.Volumes, "volume"),
+		done += fmt.Sprintf(", which alone hold %s with %s, of %s", cli.Count(t.Left.Volumes, "volume"),
 			cli.Bytes(t.Left.Bytes), cli.Count(t.Left.Files, "file"))
 	}
 	return done
@@ -101,13 +101,14 @@ func printTakeover(c *cli.Call, t *actors.Takeover, done bool) {
 	if !t.LastWritten.IsZero() {
 		row("last write", "%s, by the clock of the node that took it", t.LastWritten.UTC().Format(time.RFC3339))
 	}
-	row("left behind", "%s: gone for good, with the data that only they hold", cli.Count(len(t.Superseded), "member"))
+	row("left behind", "%s: permanently removed, with the data that only they hold",
+		cli.Count(len(t.Superseded), "member"))
 	takeoverCosts(t, done, row)
 	if done {
 		row("done", "fork %s; start the node now", t.Fork)
 		return
 	}
-	row("next", "nothing was changed; repeat with --yes when the old master is gone for good")
+	row("next", "nothing was changed; repeat with --yes when the old master is permanently lost")
 }
 
 // takeoverCosts prints which data a takeover gives up, and how to keep it.

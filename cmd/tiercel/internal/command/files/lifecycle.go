@@ -42,7 +42,6 @@ func listLifecycle(c *cli.Call) (err error) {
 	list, err := c.Conn.Lifecycle(c.Context(), prefix)
 	if err != nil || c.JSON || len(list.Rules) == 0 {
 		return c.Result(list, err,
-
 			"The tenant %s has no lifecycle rules under %s; see 'tiercel lifecycle set --help'.\n", list.Tenant,
 			prefixArgument(cmp.Or(prefix, "/")))
 	}

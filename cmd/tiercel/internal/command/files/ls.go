@@ -33,7 +33,11 @@ for a file, {"prefix":…} for a directory.`,
 		if limit < 0 {
 			return cli.Usagef("--limit %d must not be negative", limit)
 		}
-		entries, err := listEntries(c, append(c.Args, "/")[0], recursive)
+		path := "/"
+		if len(c.Args) > 0 {
+			path = c.Args[0]
+		}
+		entries, err := listEntries(c, path, recursive)
 		if err != nil {
 			return err
 		}

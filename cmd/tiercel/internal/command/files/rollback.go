@@ -104,7 +104,7 @@ func (p *pastFlags) read(c *cli.Call) (transfer.Past, error) {
 	case byTime && byNumber:
 		return transfer.Past{}, cli.Usagef("give either --at or --version")
 	case byNumber && p.version == 0:
-		return transfer.Past{}, cli.Usagef("--version 0 names no version")
+		return transfer.Past{}, cli.Usagef("--version 0 is not a valid version")
 	case !byTime:
 		return transfer.Past{Version: p.version}, nil
 	case p.at == string(tiercel.Now):

@@ -128,7 +128,7 @@ func flatten(doc json.RawMessage) (map[string]any, error) {
 	dec.UseNumber()
 	var tree map[string]any
 	if err := dec.Decode(&tree); err != nil {
-		return nil, fmt.Errorf("the answer cannot be read; is this a Tiercel server? %w", err)
+		return nil, fmt.Errorf("the response cannot be read; is this a Tiercel server? %w", err)
 	}
 	out := map[string]any{}
 	var walk func(prefix string, branch map[string]any)

@@ -81,7 +81,7 @@ func patchOf(args []string) (api.ConfigChange, error) {
 		value, err := any(text), error(nil)
 		switch {
 		case key == "version":
-			err = fmt.Errorf("version is counted by the cluster; use --if-version to require one")
+			err = fmt.Errorf("version is set by the cluster; use --if-version to require one")
 		case at >= 0 && text == "default":
 			value = known[at].Default
 		case at >= 0:

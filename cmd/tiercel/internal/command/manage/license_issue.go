@@ -86,7 +86,7 @@ func (i *issuing) sign(now time.Time, validGiven bool) (string, error) {
 	}
 	l.Expires = l.Expires.UTC().Truncate(time.Second)
 	if most := license.Of(l.Facts()).MaxWorkers(); l.MaxWorkers > 0 && most != l.MaxWorkers {
-		return "", cli.Usagef("--max-workers %d is not below what the level %s has", l.MaxWorkers, i.level)
+		return "", cli.Usagef("--max-workers %d is not below the limit of the level %s", l.MaxWorkers, i.level)
 	}
 	key := signed.DevelopmentKey()
 	if i.keyFile != "" {

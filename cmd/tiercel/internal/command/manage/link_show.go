@@ -58,14 +58,14 @@ func describeLink(l api.Link) string {
 	line(true, "directories", strings.Join(l.Prefixes, " ")+" of the tenant "+l.Tenant)
 	line(l.Limit != 0, "limit", cli.Bytes(l.Limit)+"/s")
 	line(true, "lag", tenths(l.LagSeconds).String())
-	line(true, "complete until", cmp.Or(cli.Text(l.CompleteUntil), "not yet: a copy is under way"))
+	line(true, "complete until", cmp.Or(cli.Text(l.CompleteUntil), "not yet: a copy is in progress"))
 	line(l.CompleteUntil == nil && l.Copy.TotalBytes > 0, "copied", copied)
 	line(l.CompleteUntil != nil || l.Backlog.Files > 0, "backlog", describeAmount(l.Backlog))
 	line(l.Held > 0, "held", cli.Count(l.Held, "file")+files)
 	line(l.Conflicts > 0, "conflicts", cli.Count(l.Conflicts, "file")+files)
 	line(l.Promoted, "promoted", describePromotion(l))
 	if c := l.Comparison; c != nil {
-		line(true, "comparison", cmp.Or(cli.Text(c.EndedAt), "under way")+": "+describeComparison(c))
+		line(true, "comparison", cmp.Or(cli.Text(c.EndedAt), "in progress")+": "+describeComparison(c))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -57,7 +57,7 @@ func listQuotas(c *cli.Call) error {
 	}))
 	if err == nil && tenant != "" && (len(quotas) == 0 || nothingOf(&quotas[0])) {
 		return model.Errorf(model.CodeNotFound, "", "tenant %s was not found: "+
-			"it has no files, no limit and no writes under way; list all with 'tiercel quota list', "+
+			"it has no files, no limit and no writes in flight; list all with 'tiercel quota list', "+
 			"or limit it with 'tiercel quota set %s SIZE'", tenant, tenant)
 	}
 	return c.Show(map[string]any{"quotas": quotas}, err, func() { printQuotas(c, quotas) })
@@ -79,7 +79,6 @@ func printQuotas(out io.Writer, quotas []api.Quota) {
 		if q.LimitFiles != nil {
 			files += "/" + strconv.FormatInt(*q.LimitFiles, 10)
 		}
-
 		row(q.Tenant, limit, cli.Bytes(q.UsedBytes),
 			cli.Bytes(q.ReservedBytes), share, files, cmp.Or(cli.Text(q.ForecastFullAt), "-"))
 	}

@@ -54,7 +54,7 @@ func startCommand(
 			return err
 		}
 		if dryRun != nil && *dryRun && w.On {
-			return cli.Usagef("--dry-run starts nothing that --watch could follow")
+			return cli.Usagef("--dry-run and --watch cannot be used together")
 		}
 		rate, err := parseRate("limit", limit)
 		if err != nil {
@@ -103,7 +103,7 @@ it accept new data again; moved copies do not move back.`,
 		}
 		drained, _ := c.Conn.Worker(c.Context(), c.Args[0]) // only for its id
 		result := map[string]any{"worker_id": cmp.Or(drained.WorkerID, c.Args[0]), "draining": false}
-		return c.Result(result, nil, "%s takes new content again\n", c.Args[0])
+		return c.Result(result, nil, "%s accepts new data again\n", c.Args[0])
 	})
 	w.AddTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would move, and what blocks the drain")

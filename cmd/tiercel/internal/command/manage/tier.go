@@ -113,10 +113,10 @@ copies.`,
 			switch {
 			case t.JobID == nil && f.copies != "":
 				fmt.Fprintln(c,
-					"volumes that are open get their copies when they are sealed; 'tiercel jobs' shows it then")
+					"open volumes are re-replicated when they are sealed; 'tiercel jobs' then shows the job")
 			case t.JobID != nil:
 				fmt.Fprintf(c,
-					"job %s adapts the copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
+					"job %s adjusts the number of copies; 'tiercel jobs %[1]s --watch' shows its progress\n", *t.JobID)
 			}
 			cli.PrintWarnings(c, t.Warnings)
 		})

@@ -54,7 +54,7 @@ func moveTier(c *cli.Call, path string, recursive bool, tier int, sum *api.Retie
 		if !recursive && model.CodeOf(err) == model.CodeNotFound {
 			if holds, failed := c.Conn.Holds(c.Context(), path); failed == nil && holds {
 				return model.Errorf(model.CodeNotFound, "tier move",
-					"there is no file %s, but there are files below it; -r %s/ takes them all", path, path)
+					"there is no file %s, but there are files below it; -r %s/ moves them all", path, path)
 			}
 		}
 		if err != nil {

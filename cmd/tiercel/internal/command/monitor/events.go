@@ -39,7 +39,7 @@ With --output json it prints a line for each event.`,
 func (v *eventsRun) run(c *cli.Call) (err error) {
 	v.c = c
 	if v.limit < 1 || v.limit > tiercel.MaxEvents {
-		return cli.Usagef("--limit takes a number from 1 to %d", tiercel.MaxEvents)
+		return cli.Usagef("--limit must be between 1 and %d", tiercel.MaxEvents)
 	}
 	var list api.EventList
 	if c.Changed("after") {
@@ -75,7 +75,6 @@ func (v *eventsRun) print(e api.Event) error {
 		v.c.Notef("the cluster no longer keeps events %d to %d", v.after+1, e.ID-1)
 	}
 	v.after = e.ID
-
 	text := e.Text
 	if e.Cause != "" {
 		text += ": " + e.Cause

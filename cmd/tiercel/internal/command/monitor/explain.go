@@ -106,7 +106,7 @@ func (e *explanation) printWorkers(out io.Writer) {
 				verdict += ", " + k.Detail
 			}
 			if refusal == "suspect" {
-				verdict += "; it gets nothing new for some seconds, until it has reported again"
+				verdict += "; it gets no new data until its next heartbeat"
 			}
 		}
 		if verdict == "" && e.takesWrites(k.WorkerID) {
@@ -132,10 +132,10 @@ func (e *explanation) printOpen(out io.Writer) {
 		on[place] = append(on[place], fmt.Sprint(v.VolumeID))
 	}
 	if len(places) > 0 {
-		what := "a write goes now to one of"
+		what := "a new write goes to one of"
 		if len(e.Workers) > 0 &&
 			!slices.ContainsFunc(e.Workers, func(k api.ScoredWorker) bool { return k.Place != nil }) {
-			what = "no worker can take it as the tier requires; the open volumes are"
+			what = "no worker meets the tier's requirements; the open volumes are"
 		}
 		fmt.Fprintln(out, "\n"+what)
 	}

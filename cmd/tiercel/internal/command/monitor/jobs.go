@@ -90,10 +90,10 @@ func listJobs(c *cli.Call, kind, state string, all bool) error {
 		if len(shown) > 0 || all {
 			jobview.PrintJobs(c, shown)
 		} else {
-			fmt.Fprintln(c, "nothing is under way, and nothing has failed")
+			fmt.Fprintln(c, "no jobs are in progress, and none has failed")
 		}
 		if done := len(list.Jobs) - len(shown); done > 0 {
-			fmt.Fprintf(c, "%s done: --all shows them, too\n", cli.Count(done, "job"))
+			fmt.Fprintf(c, "%s done; --all includes finished jobs\n", cli.Count(done, "job"))
 		}
 	})
 }
@@ -130,5 +130,5 @@ func oneOf(flag, text string, words []string) error {
 	if text == "" || slices.Contains(words, text) {
 		return nil
 	}
-	return fmt.Errorf("--%s %q is none of %s", flag, text, strings.Join(words, ", "))
+	return fmt.Errorf("--%s %q is not one of %s", flag, text, strings.Join(words, ", "))
 }

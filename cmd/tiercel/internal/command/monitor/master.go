@@ -29,7 +29,7 @@ by health, licence, disk and free space.`,
 				fmt.Fprintln(c, "promoted   by an operator: it stays master, though others are better, "+
 					"until it fails or another is promoted")
 			}
-			for row, k := range cli.Table(c, "RANK\tCANDIDATE\tSCORE\tCANNOT, BECAUSE", m.Candidates) {
+			for row, k := range cli.Table(c, "RANK\tCANDIDATE\tSCORE\tINELIGIBLE BECAUSE", m.Candidates) {
 				row(k.Rank, cmp.Or(k.WorkerName, k.WorkerID), fmt.Sprintf("%.2f", k.Score),
 					strings.TrimSpace(k.Refusal))
 			}

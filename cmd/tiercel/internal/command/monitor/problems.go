@@ -47,12 +47,12 @@ func (s *clusterStatus) printProblems(out io.Writer) {
 			if !strings.Contains(t.what, "no master") {
 				t.what = "there is no master: " + t.what
 			}
-			t.remedy = cmp.Or(t.remedy, "wait some seconds, and ask again")
+			t.remedy = cmp.Or(t.remedy, "wait a few seconds and try again")
 		}
 		t.what = w.Severity + ": " + t.what
 		t.print(out)
 		if w.Command != "" && !strings.Contains(w.Text, w.Command) {
-			fmt.Fprintln(out, "  helps: "+w.Command)
+			fmt.Fprintln(out, "  fix: "+w.Command)
 		}
 	}
 	fmt.Fprintln(out)

@@ -44,5 +44,5 @@ func printReplication(c *cli.Call, s *api.Replication) {
 			}
 		}
 	}
-	fmt.Fprintf(c, "%s under way or wanted\n", cli.Count(s.PendingOperations, "operation"))
+	fmt.Fprintf(c, "%s in progress or pending\n", cli.Count(s.PendingOperations, "operation"))
 }

@@ -98,7 +98,7 @@ func (s clusterStatus) workers() string {
 	// A worker is silent long before its missed heartbeats change its state.
 	silent := slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == warning.WorkersSilent.Code })
 	if silent && w.Healthy != nil && *w.Healthy == w.Total {
-		return fmt.Sprintf("%d: not all answer", w.Total)
+		return fmt.Sprintf("%d: not all are responding", w.Total)
 	}
 	var states []string
 	count := func(name string, counts ...*int) {

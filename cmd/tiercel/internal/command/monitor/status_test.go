@@ -13,7 +13,7 @@ func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
 	s.Workers = &api.StatusWorkers{Total: 3, Healthy: new(3)}
 	assert.Equal(t, "3: 3 healthy", s.workers())
 	s.Warnings = []api.Warning{{Code: "workers_silent"}}
-	assert.Equal(t, "3: not all answer", s.workers())
+	assert.Equal(t, "3: not all are responding", s.workers())
 	s.Workers.Healthy, s.Workers.Degraded = new(2), new(1)
 	assert.Equal(t, "3: 2 healthy, 1 degraded", s.workers())
 }

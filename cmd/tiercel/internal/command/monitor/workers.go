@@ -64,7 +64,7 @@ answers. Removed workers are shown only with --all or --output json.`,
 			printWorkers(c, shown)
 			if left := len(list.Workers) - len(shown); left > 0 {
 				fmt.Fprintf(c,
-					"%s that left the cluster for good: --all shows them, too\n", cli.Count(left, "worker"))
+					"%s removed from the cluster; --all includes removed workers\n", cli.Count(left, "worker"))
 			}
 		})
 	})
@@ -153,7 +153,8 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 		}
 		t.what = fmt.Sprintf("%d of %s %s down: %s", len(down), cli.Count(len(workers), "worker"), are,
 			strings.Join(down, "; "))
-		t.remedy = "start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back"
+		t.remedy = "start the workers that are down; " +
+			"'tiercel workers remove WORKER' removes one that is permanently lost"
 	}
 	if unchecked {
 		t.what = strings.TrimSuffix("there is no master; "+t.what, "; ")
@@ -207,7 +208,7 @@ func showWorkerCommand() *cli.Command {
 func (w *worker) print(out io.Writer) {
 	printWorkers(out, []worker{*w})
 	if w.DiskError != nil {
-		fmt.Fprintln(out, "\nThe disk takes nothing new:", *w.DiskError)
+		fmt.Fprintln(out, "\nThe disk rejects new data:", *w.DiskError)
 	}
 	for row, v := range cli.Table(out, "\nVOLUME\tTIER\tSTATE\tCOPY\tSIZE", w.VolumeList) {
 		kind := "follower"
@@ -215,7 +216,7 @@ func (w *worker) print(out io.Writer) {
 			kind = "primary"
 		}
 		if !v.Verified {
-			kind += ", not whole yet"
+			kind += ", incomplete"
 		}
 		row(v.VolumeID, v.Tier, v.State, kind, cli.Bytes(v.TotalBytes))
 	}
@@ -249,14 +250,14 @@ printed as warnings.`,
 		brought := warningsNow(c.Context(), c.Conn)
 		brought = slices.DeleteFunc(brought, func(w string) bool { return slices.Contains(before, w) })
 		if lost != "" {
-			brought = append([]string{"forced although " + lost}, brought...)
+			brought = append([]string{"forced despite this error: " + lost}, brought...)
 		}
 		result := map[string]any{
 			"worker_id": id, "removed": true, "already": already, "warnings": append([]string{}, brought...),
 		}
-		said := " is out of the cluster for good"
+		said := " was permanently removed from the cluster"
 		if already {
-			said = " was out of the cluster before"
+			said = " was already removed from the cluster"
 		}
 		return c.Show(result, nil, func() {
 			fmt.Fprintln(c, cmp.Or(w.Name, id)+said)

@@ -35,6 +35,6 @@ brake is not engaged.`,
 				"the storm brake is not engaged: mass repair is not held back, and nothing was changed\n")
 		}
 		err = c.Conn.ReleaseBrake(c.Context())
-		return c.Result(map[string]any{"released": true}, err, "mass repair goes on\n")
+		return c.Result(map[string]any{"released": true}, err, "mass repair continues\n")
 	})
 }

@@ -108,9 +108,9 @@ func developmentText(level, file string) (string, error) {
 		_, err = keys.Verify(string(text))
 		return string(text), err
 	case !license.Level(level).Known():
-		return "", cli.Usagef("--license-level %q is none of %s", level, cli.List(license.Levels[:], "and"))
+		return "", cli.Usagef("--license-level %q is not one of %s", level, cli.List(license.Levels[:], "and"))
 	case !keys.Development():
-		return "", cli.Usagef("this program was built with a release key and takes no development licences; " +
+		return "", cli.Usagef("this program was built with a release key and does not accept development licences; " +
 			"name a licence with --license FILE")
 	}
 	return signed.Develop(license.Level(level), time.Now())

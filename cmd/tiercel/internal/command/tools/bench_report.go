@@ -102,7 +102,7 @@ func durabilityLine(d load.Durability) string {
 		d.CopiesDurable, d.CopiesWanted)
 	switch {
 	case d.CopiesDurable == 0:
-		line += "; synced after the answer, so a loss of power may take the last ones"
+		line += "; synced after the response, so a power failure may lose the latest writes"
 	case d.LimitedBy == "license":
 		line += "; more are not licensed"
 	case d.CopiesDurable < d.CopiesWanted:

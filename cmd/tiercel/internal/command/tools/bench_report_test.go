@@ -23,8 +23,10 @@ func TestDurabilityLine_SaysWhatAWriteWasWorth(t *testing.T) {
 		"7 writes in tier 2: 2 of 2 copies durable when acknowledged (tier 1 was asked for)": {
 			TierAsked: 1, TierAchieved: 2, CopiesWanted: 2, CopiesDurable: 2, Writes: 7,
 		},
-		"7 writes in tier 3: 0 of 1 copies durable when acknowledged; synced after the answer, " +
-			"so a loss of power may take the last ones": {TierAsked: 3, TierAchieved: 3, CopiesWanted: 1, Writes: 7},
+		"7 writes in tier 3: 0 of 1 copies durable when acknowledged; synced after the response, " +
+			"so a power failure may lose the latest writes": {
+			TierAsked: 3, TierAchieved: 3, CopiesWanted: 1, Writes: 7,
+		},
 	} {
 		assert.Equal(t, want, durabilityLine(d))
 	}
