@@ -123,8 +123,8 @@ func TestLicense_WrongUseEndsWithStatus2(t *testing.T) {
 		"license issue --level standard --expires 2099-01-31 --valid-for 1h":          "give one of them",
 		"license issue --level standard --valid-for 8760h --expires 2099-01-31":       "give one of them",
 		"license issue --level standard --valid-from 2099-01-02 --expires 2099-01-01": "not after it was issued",
-		"license issue --level standard --max-workers 9": "is not below what the level " +
-			"standard has",
+		"license issue --level standard --max-workers 9": "is not below the limit of the level " +
+			"standard",
 		"license issue --level standard --valid-for -1h": "not after it was issued",
 		"license verify":           "missing argument FILE",
 		"license install":          "missing argument FILE",

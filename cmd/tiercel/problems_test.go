@@ -88,7 +88,8 @@ func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
 	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`),
 		said(`{"jobs":[`+aJob("running", "1")+`,`+
 			done+`,{"job_id":"6","kind":"scrub","state":"done","blockers":["a copy is damaged"]}]}`))
-	assert.Equal(t, "no jobs are in progress, and none has failed\n1 job done; --all includes finished jobs\n", c.must("jobs"))
+	assert.Equal(t, "no jobs are in progress, and none has failed\n1 job done; --all includes finished jobs\n",
+		c.must("jobs"))
 	out := c.must("jobs")
 	assert.Equal(t,
 		"scrub 6: it has ended, and leaves: a copy is damaged\n  to do: see 'tiercel jobs 6'", firstLines(out, 2))
