@@ -65,8 +65,7 @@ func TestExplain_SaysWhatASuspectIs(t *testing.T) {
 		said(`{"path":"/a","tier":1,"workers":[{"worker_id":"n-1","refusal":"suspect","detail":"it did not open a `+
 			`volume in time"}],"current":null}`))
 	assert.Contains(t, lines(c.must("explain", "/a")),
-		"no: suspect, it did not open a volume in time; it gets no new data until its next heartbeat"+
-			"until it has reported again")
+		"no: suspect, it did not open a volume in time; it gets no new data until its next heartbeat")
 }
 
 func TestReleaseBrake_WhereNoneHoldsSaysSo(t *testing.T) {

@@ -47,7 +47,7 @@ func (c *Call) readFlags() (err error) {
 	c.JSON = output == "json"
 	c.Quiet, _ = c.Flags().GetBool("quiet")
 	if jobs, absent := c.Flags().GetInt("jobs"); absent == nil {
-		c.Jobs, err = jobs, Between("jobs", jobs, 1, MaxJobs)
+		c.Jobs, err = jobs, between("jobs", jobs, 1, MaxJobs)
 	}
 	return err
 }
@@ -65,8 +65,8 @@ func (c *Call) setting(flag string) string {
 	return f.Value.String()
 }
 
-// Between returns a usage error unless least <= value <= most.
-func Between(flag string, value, least, most int) error {
+// between returns a usage error unless least <= value <= most.
+func between(flag string, value, least, most int) error {
 	if value < least || value > most {
 		return Usagef("--%s %d is not between %d and %d", flag, value, least, most)
 	}
