@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -85,7 +86,7 @@ var layers = []layer{
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{
-			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/latency",
+			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
 			"internal/metrics", "internal/traces", "cmd",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
@@ -93,7 +94,7 @@ var layers = []layer{
 	{dir: "deploy/packages", outside: anyModule},
 	{dir: "deploy/helm/test", outside: anyModule},
 	{dir: "bench/master", may: allActors, outside: anyModule}, // it runs the master's actors in simulation
-	{dir: "bench", may: []string{"bench", "internal/version", "internal/latency", "internal/procs"}, outside: anyModule,
+	{dir: "bench", may: []string{"bench", "internal/version", "internal/loadgen", "internal/procs"}, outside: anyModule,
 		never: frameless},
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
@@ -171,10 +172,8 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	if f.test {
 		allowed = append(append([]string(nil), l.may...), l.tests...)
 	}
-	for _, pattern := range allowed {
-		if matches(inner, pattern) {
-			return ""
-		}
+	if slices.ContainsFunc(allowed, func(pattern string) bool { return matches(inner, pattern) }) {
+		return ""
 	}
 	if under(f.dir, "cluster") && path.Dir(inner) == "cluster" {
 		if f.dir != "cluster/model" && strings.Contains(t.packageComment(f.dir), inner) {
