@@ -72,37 +72,29 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 
 // warnOfWorkers adds the warnings about workers and their disks. It reports whether they degrade the cluster.
 func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
+	var failing, slow, full, filling []string
 	for _, c := range s.Capacity {
 		s.Warnings = append(s.Warnings, warning.In(c)...)
 		degraded = degraded || slices.ContainsFunc(c.Warnings, warning.IsCritical)
-		if len(c.FailingDisks) > 0 {
-			degraded = true
-			s.Warnings = append(s.Warnings, warning.DiskFailing.Newf(
-				"the disk of %s accepts no new data; if it does not recover, replace it: drain and remove the worker",
-				strings.Join(c.FailingDisks, ", ")))
-		}
-		if len(c.SlowDisks) > 0 {
-			degraded = true
-			s.Warnings = append(s.Warnings, warning.DiskSlow.Newf(
-				"the disk of %s is much slower than the others; new data goes to other workers as long as there are "+
-					"enough of them. "+
-					"Look for errors of the disk and for other load on it; it is used again when it is fast again. "+
-					"If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'",
-				strings.Join(c.SlowDisks, ", ")))
-		}
-		if len(c.FullDisks) > 0 {
-			s.Warnings = append(s.Warnings, warning.DiskFull.Newf(
-				"the disk of %s is full up to its reserve or disk.read_only_used_share, and accepts almost no new "+
-					"data (reads and deletes still work); delete files, or add capacity or a "+
-					"worker", strings.Join(c.FullDisks, ", ")))
-		}
-		if len(c.BeyondWarning) > 0 {
-			s.Warnings = append(s.Warnings, warning.DiskFilling.Newf(
-				"the disk of %s is fuller than disk.warn_used_share; delete files, or add capacity or a worker",
-				strings.Join(c.BeyondWarning, ", ")))
+		failing, slow = append(failing, c.FailingDisks...), append(slow, c.SlowDisks...)
+		full, filling = append(full, c.FullDisks...), append(filling, c.BeyondWarning...)
+	}
+	warn := func(kind warning.Kind, disks []string, text string) {
+		if len(disks) > 0 {
+			s.Warnings = append(s.Warnings, kind.Newf("the disk of %s %s", strings.Join(disks, ", "), text))
 		}
 	}
-	return degraded
+	warn(warning.DiskFailing, failing,
+		"accepts no new data; if it does not recover, replace it: drain and remove the worker")
+	warn(warning.DiskSlow, slow,
+		"is much slower than the others; new data goes to other workers as long as there are enough of them. "+
+			"Look for errors of the disk and for other load on it; it is used again when it is fast again. "+
+			"If it stays slow, replace it: 'tiercel drain WORKER', then 'tiercel workers remove WORKER'")
+	warn(warning.DiskFull, full,
+		"is full up to its reserve or disk.read_only_used_share, and accepts almost no new data "+
+			"(reads and deletes still work); delete files, or add capacity or a worker")
+	warn(warning.DiskFilling, filling, "is fuller than disk.warn_used_share; delete files, or add capacity or a worker")
+	return degraded || len(failing)+len(slow) > 0
 }
 
 // allFull reports whether the disk of every worker is named as full.

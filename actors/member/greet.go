@@ -218,8 +218,8 @@ func (m *Member) saveCluster(ctx *runtime.Context, r *messages.GreetReply) {
 	ctx.Offload(func() any {
 		return &clusterSaved{cluster: r.ClusterId, err: update(func(n *datadir.NodeFile) {
 			if n.ClusterID == "" {
-				n.ClusterID, n.Generation, n.Peers =
-					model.ClusterID(r.ClusterId), max(n.Generation, r.Generation), addresses
+				n.ClusterID, n.Peers = model.ClusterID(r.ClusterId), addresses
+				n.Generation, n.Fork = max(n.Generation, r.Generation), r.Fork
 			}
 		})}
 	})

@@ -241,3 +241,22 @@ func TestStory_TheStandbyIsFedAgainAfterAnActorOfTheMasterFailed(t *testing.T) {
 		assert.True(t, p.story.checkAgreement(), "%s: %v", path, p.story.bad)
 	}
 }
+
+func TestStory_ANodeThatJoinedAfterATakeoverTellsTheOldMasterOfIt(t *testing.T) {
+	p := newClusterProbe(t, 700, 2)
+	old, standby := p.story.master(), p.story.standby()
+	old.turnOff(false)
+	standby.turnOff(false)
+	_, err := actors.TakeOver(standby.node.FS(), randomReader{p.story.random}, true)
+	require.NoError(t, err)
+	standby.turnOn()
+	p.host = standby
+	p.waitReady()
+	joiner := p.story.addHost()
+	require.True(t, p.story.world.RunUntil(func() bool { return joiner.ready }, 30*time.Second))
+	standby.turnOff(false)
+
+	back := p.story.addHostWith(old.node.FS())
+	require.True(t, p.story.world.RunUntil(func() bool { return !back.node.Up() }, 30*time.Second))
+	assert.ErrorContains(t, back.node.Halted(), "the cluster was taken over")
+}

@@ -56,7 +56,7 @@ func (p *planner) openOnDraining() {
 	}
 }
 
-// strandedOnDraining keeps the drain of a dead worker active while that worker has the only copy of some content. The
+// strandedOnDraining keeps the drain of a dead worker active while it has content that no running worker has. The
 // operator would otherwise conclude that its disk can be erased.
 func (p *planner) strandedOnDraining() {
 	for _, node := range p.nodes {
@@ -64,9 +64,10 @@ func (p *planner) strandedOnDraining() {
 			continue
 		}
 		for _, row := range p.in.Rows {
-			if r := drainReason(node); row.OnlyOn(node) {
+			if row.LiveBytes != 0 && row.MemberOn(node) != nil && !p.classify(row).hasSource() {
+				r := drainReason(node)
 				p.noteWork(r.key, r.cause, row.Id, 0)
-				p.block(r.key, fmt.Sprintf("worker %s is down and has the only copy of some files; start it, "+
+				p.block(r.key, fmt.Sprintf("worker %s is down and has files that no running worker has; start it, "+
 					"or see 'tiercel replication files'", node))
 			}
 		}

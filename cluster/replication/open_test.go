@@ -12,9 +12,12 @@ func TestPlan_TheDrainOfADeadWorkerWaitsWhileItHasTheOnlyCopy(t *testing.T) {
 	dropped := func(r *messages.VolumeRow) { r.LiveBytes = 0 }
 	runStories(t, []story{
 		{name: "sealed", workers: dead, rows: rows(volume(1, "a", tierOf(3))), jobs: job, views: []string{"DRAIN a"},
-			blocked: "has the only copy of some files"},
+			blocked: "no running worker has"},
 		{name: "open", workers: dead, rows: rows(volume(1, "a", tierOf(3), open)), jobs: job,
-			views: []string{"DRAIN a"}, blocked: "has the only copy of some files"},
+			views: []string{"DRAIN a"}, blocked: "no running worker has"},
+		{name: "the other copy is on a dead worker", rows: rows(volume(1, "a b")), jobs: job,
+			workers: workers(dead[0], worker("b", in(messages.WorkerState_DECOMMISSIONED)), dead[2]),
+			views:   []string{"DRAIN a"}, blocked: "no running worker has"},
 		{name: "its files were dropped", workers: dead, rows: rows(volume(1, "a", tierOf(3), dropped)), jobs: job,
 			done: []uint64{90}},
 	})

@@ -27,8 +27,8 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 			`n-1"]}`,
 			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1"},
 		{`{"state":"no_master","warnings":["a node is starting"]}`,
-			"warning: there is no master: a node is starting\n  to do: wait a few seconds and try again"},
-		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait a few seconds and try again"},
+			"warning: there is no master: a node is starting\n  to do: " + wait},
+		{`{"state":"no_master"}`, "critical: there is no master\n  to do: " + wait},
 		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  fix: tiercel workers"},
 		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
 			"critical: all is full\n  to do: delete files\n  fix: df"},
@@ -111,3 +111,6 @@ func TestServers_SeveralCanBeNamed(t *testing.T) {
 	}
 	assert.Equal(t, cli.ExitFailed, c.run("status").status)
 }
+
+const wait = "a failover takes a few seconds; if it takes longer, start the voters that are down " +
+	"('tiercel workers' lists them)"

@@ -86,6 +86,8 @@ func TestUsage_WrongCallsEndWithStatus2AndAHint(t *testing.T) {
 		{"tier set 1", "nothing to change: give --copies"},
 		{"tier set 1 --copies many", `--copies "many" is neither a number nor the word default`},
 		{"tier set x --copies 1", `TIER "x" is not 1`},
+		{"tier set critical --copies 1", "repeat with --yes"},
+		{"backup lst", "did you mean 'tiercel backup ls'?"},
 		{"explain", "missing argument PATH; usage: tiercel "},
 		{"explain a", `must start with "/"`},
 		{"explain /a --size big", `--size: "big" is not a size`},

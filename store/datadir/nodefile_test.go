@@ -37,3 +37,15 @@ checksum: fb63802c
 	require.NoError(t, err)
 	assert.Equal(t, released, string(again))
 }
+
+func TestSupersede_AbandonsVolumesOnlyAfterATakeoverOfTheNodesOwnGeneration(t *testing.T) {
+	n := NodeFile{Generation: 1}
+	for i, step := range []struct {
+		generation uint64
+		fork       string
+		abandoned  bool
+	}{{2, "", false}, {2, "f-1", false}, {2, "t-1", true}, {2, "", true}, {3, "t-2", false}, {2, "t-1", false}} {
+		n.Supersede(step.generation, step.fork)
+		assert.Equal(t, step.abandoned, n.Abandoned, "step %d", i)
+	}
+}

@@ -11,16 +11,18 @@ import (
 	"tiercel/store/vfs"
 )
 
-// The id of a fork begins with the command that created it.
+// The id of a fork begins with the command that created it. Older versions wrote "f-" for both.
 const (
-	ForkOfTakeover = "f-"
-	ForkOfRecovery = "r-" // recover or restore
+	ForkOfTakeover = "t-"
+	ForkOfRecovery = "f-" // recover or restore
 )
 
 // Supersede records that a node with a log has met a higher generation. fork is its id, or "" if that is unknown.
 func (n *NodeFile) Supersede(generation uint64, fork string) {
 	if generation > n.SupersededBy || generation == n.SupersededBy && fork != "" {
-		n.SupersededBy, n.Abandoned = generation, strings.HasPrefix(fork, ForkOfTakeover)
+		n.SupersededBy = generation
+		// A generation in between may have been a restore, which needs this node's volumes.
+		n.Abandoned = strings.HasPrefix(fork, ForkOfTakeover) && generation == n.Generation+1
 	}
 }
 
@@ -32,9 +34,9 @@ func (n NodeFile) SupersededError() *model.Error {
 				"it moves its data, volumes included, to quarantine/ and joins as a new node", n.SupersededBy)
 	}
 	return model.Errorf(model.CodeStaleEpoch, "join",
-		"the cluster was recovered or restored without this node, and is at generation %d. Run 'tiercel recover "+
-			"--worker --data-dir DIR --yes' to keep this node's volumes in use, then start it with --join. "+
-			"If 'tiercel takeover' has removed this node, start it with an empty data directory instead",
+		"the cluster has continued without this node, and is at generation %d. After a recovery or a restore, run "+
+			"'tiercel recover --worker --data-dir DIR --yes' to keep this node's volumes in use, then start it with "+
+			"--join. If a takeover has removed this node, start it with an empty data directory instead",
 		n.SupersededBy)
 }
 

@@ -27,6 +27,7 @@ func superseded(fsys vfs.FS) (NodeFile, error) {
 		}
 	}
 	if err := d.UpdateNode(func(n *NodeFile) {
+		n.Generation = 6
 		n.Supersede(7, ForkOfTakeover+"1")
 		n.Peers = []string{"127.0.0.1:1"}
 	}); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 )
@@ -34,6 +36,11 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 		Example: `  tiercel backup /backups/catalog-2026-12-31
   tiercel backup --server http://10.0.0.5:8880 --output json catalog.backup`,
 	}, func(c *cli.Call) error {
+		if near := config.Nearest(c.Args[0], []string{"ls", "list", "release"}); near != "" &&
+			!strings.ContainsAny(c.Args[0], "./") {
+			return cli.Usagef("did you mean 'tiercel backup %s'? To write a backup to this file, give ./%s",
+				near, c.Args[0])
+		}
 		made, err := backup(c, c.Args[0])
 		result := map[string]any{
 			"file": c.Args[0], "index": made.Index, "generation": made.Generation, "cluster_id": made.ClusterID,

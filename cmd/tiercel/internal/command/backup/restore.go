@@ -23,7 +23,7 @@ func restoreCommand() *cli.Command {
 backup FILE, one generation higher. Then:
 1. start that node, without --join;
 2. start the workers of the old cluster with --join and its rpc address. On a former
-   voter run this first, or its volumes are quarantined:
+   voter run this first, or it exits when it joins:
      tiercel recover --worker --discard-log --data-dir ITS-DIR --yes
    The workers' volumes are matched with the catalog;
 3. remove workers that will not return: 'tiercel workers remove WORKER', with --force

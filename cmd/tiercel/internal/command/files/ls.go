@@ -45,9 +45,12 @@ for a file, {"prefix":…} for a directory.`,
 		if long {
 			header = fmt.Sprintf(longFormat, "TIER", "BYTES", "MODIFIED (UTC)", "VERSION", "PATH")
 		}
-		_, err = cli.Stream(c, entries, limit, header, func(e tiercel.Entry) (any, string) {
+		n, err := cli.Stream(c, entries, limit, header, func(e tiercel.Entry) (any, string) {
 			return formatEntry(e, long && !c.JSON)
 		})
+		if n == 0 && err == nil && !c.JSON && !c.Quiet {
+			c.Notef("no files in %s", path)
+		}
 		return err
 	})
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show tier, size, time and version")

@@ -81,8 +81,9 @@ func drainCommand() *cli.Command {
 		Use:   "drain WORKER",
 		Short: "Empty a worker, so that it can be removed",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
-elsewhere. When it is empty, 'tiercel workers remove' removes it permanently. --cancel lets
-it accept new data again; moved copies do not move back.`,
+elsewhere. If fewer hosts remain than a tier wants copies, the drain warns and leaves one
+copy on each remaining host. When the worker is empty, 'tiercel workers remove' removes it
+permanently. --cancel lets it accept new data again; moved copies do not move back.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
   tiercel drain store-2 --cancel`,

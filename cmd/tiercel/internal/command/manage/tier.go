@@ -79,6 +79,7 @@ var tierFlagNames = []struct{ field, flag string }{
 type tierFlags struct {
 	copies, minCopies, disk string
 	prefixes, suffixes      []string
+	yes                     bool
 }
 
 func setTierCommand() *cli.Command {
@@ -104,6 +105,10 @@ copies.`,
 		if err != nil {
 			return err
 		}
+		if fields["copies"] == uint64(1) && tier == int(model.TierCritical) && !f.yes {
+			return cli.Usagef("--copies 1 deletes all but one copy of every critical file, so that one failed disk " +
+				"loses data; repeat with --yes to do that")
+		}
 		t, err := c.Conn.SetTier(c.KeepRaw(), tier, fields)
 		if model.CodeOf(err) == model.CodeInvalidArgument {
 			return cli.Usage(byFlags(err, tierFlagNames))
@@ -123,6 +128,7 @@ copies.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&f.copies, "copies", "", "`N` copies of each file, 1 to 16, or default")
+	flags.BoolVar(&f.yes, "yes", false, "confirm one copy for tier 1")
 	flags.StringVar(&f.minCopies, "min-copies", "", "refuse writes with fewer than `N` copies, or default")
 	flags.StringVar(&f.disk, "disk", "", "`TYPE` of disk that is preferred: nvme, ssd, hdd, any, or default")
 	flags.StringArrayVar(&f.prefixes, "prefix", nil, "`PREFIX` of paths that belong to the tier; may be repeated")

@@ -10,6 +10,7 @@ import (
 
 	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi/api"
@@ -73,6 +74,9 @@ func (e *explanation) print(out io.Writer) {
 		fmt.Fprintf(out, "%s is on %s\nversion %d, %s, tier %d: %s\n", e.Path,
 			cmp.Or(replicasOf(members), "no worker: it has no content"), now.Version,
 			cli.Bytes(now.SizeBytes), now.Tier, now.TierReason)
+		if slices.ContainsFunc(now.Volumes, e.stranded) {
+			fmt.Fprintln(out, "warning: it may be unreadable, because no healthy worker has some of its content")
+		}
 		printPlaced(out, now.Volumes)
 	}
 	fmt.Fprintf(out, "\na new write would get\ntier    %d: %s\n", e.Tier, e.TierReason)
@@ -144,10 +148,26 @@ func (e *explanation) printOpen(out io.Writer) {
 	}
 }
 
+// stranded reports whether all workers with a copy of a volume are down.
+func (e *explanation) stranded(v api.PlacedVolume) bool {
+	down := 0
+	for _, k := range e.Workers {
+		if refusal := placement.Refusal(cli.Text(k.Refusal)); (refusal == placement.NotHealthy ||
+			refusal == placement.Unreached) && isMember(v.Members, k.WorkerID) {
+			down++
+		}
+	}
+	return down == len(v.Members)
+}
+
+func isMember(members []api.VolumeMember, worker string) bool {
+	return slices.ContainsFunc(members, func(m api.VolumeMember) bool { return m.WorkerID == worker })
+}
+
 // takesWrites reports whether an open volume of the tier is on a worker.
 func (e *explanation) takesWrites(worker string) bool {
 	for _, v := range e.OpenVolumes {
-		if slices.ContainsFunc(v.Members, func(m api.VolumeMember) bool { return m.WorkerID == worker }) {
+		if isMember(v.Members, worker) {
 			return true
 		}
 	}

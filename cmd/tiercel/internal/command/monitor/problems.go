@@ -47,7 +47,8 @@ func (s *clusterStatus) printProblems(out io.Writer) {
 			if !strings.Contains(t.what, "no master") {
 				t.what = "there is no master: " + t.what
 			}
-			t.remedy = cmp.Or(t.remedy, "wait a few seconds and try again")
+			t.remedy = cmp.Or(t.remedy, "a failover takes a few seconds; if it takes longer, start the voters that "+
+				"are down ('tiercel workers' lists them)")
 		}
 		t.what = w.Severity + ": " + t.what
 		t.print(out)
