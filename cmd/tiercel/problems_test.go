@@ -5,12 +5,11 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/clients/go/clienttest"
-	"tiercel/httpapi/api"
+	"tiercel/cmd/tiercel/internal/cli"
 )
 
 func firstLines(text string, n int) string {
@@ -28,13 +27,13 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 			`n-1"]}`,
 			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1"},
 		{`{"state":"no_master","warnings":["a node is starting"]}`,
-			"warning: there is no master: a node is starting\n  to do: wait some seconds, and ask again"},
-		{`{"state":"no_master"}`, "critical: there is no master\n  to do: wait some seconds, and ask again"},
-		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  helps: tiercel workers"},
+			"warning: there is no master: a node is starting\n  to do: " + wait},
+		{`{"state":"no_master"}`, "critical: there is no master\n  to do: " + wait},
+		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  fix: tiercel workers"},
 		{`{"state":"read_only","warnings":[{"severity":"critical","text":"all is full; delete files","command":"df"}]}`,
-			"critical: all is full\n  to do: delete files\n  helps: df"},
+			"critical: all is full\n  to do: delete files\n  fix: df"},
 	} {
-		cl := newCLI(t)
+		cl := newShell(t)
 		cl.server.Say("GET /cluster/status", said(c.status))
 		assert.Equal(t, c.want, firstLines(cl.run("status").stdout, strings.Count(c.want, "\n")+1))
 	}
@@ -42,10 +41,10 @@ func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 
 func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
 	for state, want := range map[string]int{
-		"healthy": exitDone, "degraded": exitDone, "read_only": exitDone, "no_master": exitFailed,
+		"healthy": cli.ExitDone, "degraded": cli.ExitDone, "read_only": cli.ExitDone, "no_master": cli.ExitFailed,
 	} {
 		for _, output := range []string{"table", "json"} {
-			c := newCLI(t)
+			c := newShell(t)
 			c.server.Say("GET /cluster/status", said(`{"state":"`+state+`"}`))
 			o := c.run("status", "--output", output)
 			assert.Equal(t, want, o.status, "exit status for %s as %s", state, output)
@@ -55,27 +54,14 @@ func TestStatus_FailsAfterPrintingIfThereIsNoMaster(t *testing.T) {
 }
 
 func TestWorkers_SaysWhoIsDownWhereAndSinceWhen(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers", said(`{"workers":[{"worker_id":"n-1","state":"healthy","total_bytes":1},
 	 {"worker_id":"n-2","state":"decommissioned","missed_heartbeats":20,"name":"east-2","address":"10.0.0.2:1","silent_since":"2026-01-01T00:00:00Z"}]}`))
 	out := c.must("workers")
 	assert.Equal(t, "1 of 2 workers is down: east-2 (10.0.0.2:1), since 2026-01-01T00:00:00Z\n  to do: "+
-		"start the workers that are down; 'tiercel workers remove WORKER' is for one that never comes back",
+		"start the workers that are down; 'tiercel workers remove WORKER' removes one that is permanently lost",
 		firstLines(out, 2))
 	assert.Regexp(t, `east-2 +decommissioned \(unplanned\), no heartbeat for [0-9]+h`, out)
-}
-
-func TestWorkers_ShowsSilenceAndTellsACrashFromAPlannedRemoval(t *testing.T) {
-	since := api.Timestamp("2026-01-01T00:00:00Z")
-	for want, w := range map[string]api.Worker{
-		"healthy, no heartbeat for 37 s":                 {State: "healthy", SilentSince: &since},
-		"unreachable (unplanned), no heartbeat for 37 s": {State: "unreachable", SilentSince: &since},
-		"unreachable, no heartbeat for 37 s":             {State: "unreachable", SilentSince: &since, Draining: true},
-		"degraded, recovering":                           {State: "degraded", LastHeartbeatAt: &since},
-		"left (removed by an operator)":                  {State: "left"},
-	} {
-		assert.Equal(t, want, (&worker{Worker: w}).condition(since.Time().Add(37*time.Second)))
-	}
 }
 
 func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
@@ -86,7 +72,7 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 	defer alive.Close()
 	dead := httptest.NewServer(http.NotFoundHandler())
 	dead.Close()
-	c := newCLI(t)
+	c := newShell(t)
 	c.server.Say("GET /cluster/workers", said(`{"unchecked":true,"workers":[{"worker_id":"n-1","state":"healthy","http_address":"`+alive.URL+`"},
 	 {"worker_id":"n-2","state":"healthy","name":"east-2","address":"10.0.0.2:1","http_address":"`+dead.URL+`"}]}`))
 	out := c.must("workers", "--token", "secret")
@@ -97,12 +83,13 @@ func TestWorkers_WithoutAMasterEachNodeIsAsked(t *testing.T) {
 }
 
 func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	const done = `{"job_id":"7","kind":"adapt","state":"done"}`
 	c.server.Say("GET /cluster/jobs", said(`{"jobs":[`+done+`]}`),
 		said(`{"jobs":[`+aJob("running", "1")+`,`+
 			done+`,{"job_id":"6","kind":"scrub","state":"done","blockers":["a copy is damaged"]}]}`))
-	assert.Equal(t, "nothing is under way, and nothing has failed\n1 job done: --all shows them, too\n", c.must("jobs"))
+	assert.Equal(t, "no jobs are in progress, and none has failed\n1 job done; --all includes finished jobs\n",
+		c.must("jobs"))
 	out := c.must("jobs")
 	assert.Equal(t,
 		"scrub 6: it has ended, and leaves: a copy is damaged\n  to do: see 'tiercel jobs 6'", firstLines(out, 2))
@@ -113,24 +100,17 @@ func TestJobs_ThoseThatAreDoneAreShownWhenAskedFor(t *testing.T) {
 }
 
 func TestServers_SeveralCanBeNamed(t *testing.T) {
-	c := newCLI(t)
+	c := newShell(t)
 	c.environ = []string{"TIERCEL_SERVER=127.0.0.1:1," + c.server.URL}
 	o := c.run("status")
-	assert.Equal(t, exitDone, o.status)
+	assert.Equal(t, cli.ExitDone, o.status)
 	assert.Contains(t, o.stderr, "nothing listens at http://127.0.0.1:1")
 	assert.Contains(t, o.stderr, "; trying another node\n")
 	c.server.Fault = func(*http.Request) clienttest.Fault {
 		return clienttest.Fault{Status: 421, Code: "invalid_argument"}
 	}
-	assert.Equal(t, exitFailed, c.run("status").status)
+	assert.Equal(t, cli.ExitFailed, c.run("status").status)
 }
 
-func TestStatus_DoesNotCallAllWorkersHealthyWhileOneIsSilent(t *testing.T) {
-	var s clusterStatus
-	s.Workers = &api.StatusWorkers{Total: 3, Healthy: new(3)}
-	assert.Equal(t, "3: 3 healthy", s.workers())
-	s.Warnings = []api.Warning{{Code: "workers_silent"}}
-	assert.Equal(t, "3: not all answer", s.workers())
-	s.Workers.Healthy, s.Workers.Degraded = new(2), new(1)
-	assert.Equal(t, "3: 2 healthy, 1 degraded", s.workers())
-}
+const wait = "a failover takes a few seconds; if it takes longer, start the voters that are down " +
+	"('tiercel workers' lists them)"
