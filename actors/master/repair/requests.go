@@ -64,7 +64,7 @@ func later[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Con
 }
 
 // change logs the command of an operator. If it takes effect, change calls then after the next read of the catalog.
-// Otherwise it calls then at once, with the error.
+// Otherwise it calls then immediately, with the error.
 func (r *Repair) change(
 	ctx *runtime.Context, op string, cmd *messages.Command, then func(ctx *runtime.Context, id uint64, err error),
 ) {
