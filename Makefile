@@ -96,7 +96,7 @@ planted:
 
 # Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
 # processor runs concurrently, at the lowest priority.
-ci: size openapi golangci lint unit python dashboard-test s3-clients
+ci: size openapi golangci lint unit python ml dashboard-test s3-clients
 	@nice -n 19 $(MAKE) --no-print-directory stories sim-fresh race-compile packages-test >bin/beside.log 2>&1 & \
 		beside=$$!; \
 		$(MAKE) --no-print-directory drills; drills=$$?; \
@@ -276,6 +276,28 @@ python:
 		$$python $(PYTHON_EXTRAS) || echo "Python client with numpy, fsspec and pandas: NOT RUN, it needs them"; \
 		$(MAKE) --no-print-directory build && cd clients/python && \
 			TIERCEL=$(CURDIR)/bin/tiercel $$python -m unittest discover -s tests; \
+	fi
+
+# Real AI tools against real nodes: clients/python/tests/ml, in a conda-forge environment with the packages of
+# .ci/ml.txt. ML_ENV names an environment that you installed yourself; ML_TESTS selects files or passes pytest options.
+ML_ENV   ?= $(CURDIR)/bin/ml
+ML_TESTS ?= tests/ml
+.PHONY: ml ml-env
+ml: ml-env
+	@if [ -x $(ML_ENV)/bin/pytest ]; then \
+		$(MAKE) --no-print-directory build && cd clients/python && \
+			TIERCEL_BIN=$(CURDIR)/bin/tiercel TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
+			$(ML_ENV)/bin/pytest -q -p no:cacheprovider $(ML_TESTS); \
+	else \
+		echo "AI tools: NOT RUN, they need micromamba and the conda-forge packages of .ci/ml.txt"; \
+	fi
+
+# A failed installation leaves no environment. The copy of the list records what was installed.
+ml-env:
+	@if [ $(ML_ENV) = $(CURDIR)/bin/ml ] && command -v micromamba >/dev/null && ! cmp -s .ci/ml.txt bin/ml/ml.txt; then \
+		rm -rf bin/ml; \
+		micromamba create -q -y -p $(ML_ENV) --override-channels -c conda-forge -f .ci/ml.txt && \
+			cp .ci/ml.txt bin/ml/ || rm -rf bin/ml; \
 	fi
 
 # Vectors a second that one Python process writes and gathers.
