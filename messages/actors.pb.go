@@ -80,13 +80,16 @@ func (ContentState) EnumDescriptor() ([]byte, []int) {
 type List_Of int32
 
 const (
-	List_FILES     List_Of = 0
-	List_VERSIONS  List_Of = 1 // all versions and delete markers, those of a path newest first
-	List_MOMENT    List_Of = 2 // the versions that were current at at_unix_us
-	List_RULES     List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
-	List_LIFECYCLE List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
-	List_EFFECT    List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES List_Of = 6 // of all tenants; rejected immediately (no_master) unless this node is the master
+	List_FILES         List_Of = 0
+	List_VERSIONS      List_Of = 1 // all versions and delete markers, those of a path newest first
+	List_MOMENT        List_Of = 2 // the versions that were current at at_unix_us
+	List_RULES         List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
+	List_LIFECYCLE     List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
+	List_EFFECT        List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
+	List_DUE_MOVES     List_Of = 6 // of all tenants; rejected immediately (no_master) unless this node is the master
+	List_RELEASES      List_Of = 7 // no files, but all releases of the directory `prefix`, newest first
+	List_RELEASE       List_Of = 8 // no files, but `release` of the deepest directory above `prefix` that has it
+	List_RELEASE_FILES List_Of = 9 // the files of `release` of release_directory, with the paths that users see
 )
 
 // Enum value maps for List_Of.
@@ -99,15 +102,21 @@ var (
 		4: "LIFECYCLE",
 		5: "EFFECT",
 		6: "DUE_MOVES",
+		7: "RELEASES",
+		8: "RELEASE",
+		9: "RELEASE_FILES",
 	}
 	List_Of_value = map[string]int32{
-		"FILES":     0,
-		"VERSIONS":  1,
-		"MOMENT":    2,
-		"RULES":     3,
-		"LIFECYCLE": 4,
-		"EFFECT":    5,
-		"DUE_MOVES": 6,
+		"FILES":         0,
+		"VERSIONS":      1,
+		"MOMENT":        2,
+		"RULES":         3,
+		"LIFECYCLE":     4,
+		"EFFECT":        5,
+		"DUE_MOVES":     6,
+		"RELEASES":      7,
+		"RELEASE":       8,
+		"RELEASE_FILES": 9,
 	}
 )
 
@@ -1488,6 +1497,8 @@ type EditVersions struct {
 	//	*EditVersions_Rule
 	//	*EditVersions_Version
 	//	*EditVersions_Lifecycle
+	//	*EditVersions_Release
+	//	*EditVersions_MoveDirectory
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1564,6 +1575,24 @@ func (x *EditVersions) GetLifecycle() *SetLifecycle {
 	return nil
 }
 
+func (x *EditVersions) GetRelease() *ChangeRelease {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Release); ok {
+			return x.Release
+		}
+	}
+	return nil
+}
+
+func (x *EditVersions) GetMoveDirectory() *MoveDirectory {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_MoveDirectory); ok {
+			return x.MoveDirectory
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1580,11 +1609,23 @@ type EditVersions_Lifecycle struct {
 	Lifecycle *SetLifecycle `protobuf:"bytes,4,opt,name=lifecycle,proto3,oneof"`
 }
 
+type EditVersions_Release struct {
+	Release *ChangeRelease `protobuf:"bytes,5,opt,name=release,proto3,oneof"`
+}
+
+type EditVersions_MoveDirectory struct {
+	MoveDirectory *MoveDirectory `protobuf:"bytes,6,opt,name=move_directory,json=moveDirectory,proto3,oneof"`
+}
+
 func (*EditVersions_Rule) isEditVersions_Kind() {}
 
 func (*EditVersions_Version) isEditVersions_Kind() {}
 
 func (*EditVersions_Lifecycle) isEditVersions_Kind() {}
+
+func (*EditVersions_Release) isEditVersions_Kind() {}
+
+func (*EditVersions_MoveDirectory) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -2105,13 +2146,15 @@ type List struct {
 	Of        List_Of                `protobuf:"varint,7,opt,name=of,proto3,enum=tiercel.v1.List_Of" json:"of,omitempty"`
 	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
 	// its group if it has one.
-	AfterVersion  uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
-	AtUnixUs      int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`              // a positive time, the highest int64 for "now", or ListReply.at_unix_us
-	OnePath       bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
-	DirectoryFile string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
-	Lifecycle     *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AfterVersion     uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
+	AtUnixUs         int64         `protobuf:"varint,9,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`              // a positive time, the highest int64 for "now", or ListReply.at_unix_us
+	OnePath          bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
+	DirectoryFile    string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
+	Lifecycle        *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
+	Release          string        `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`                                           // a name, "latest" or an id
+	ReleaseDirectory string        `protobuf:"bytes,14,opt,name=release_directory,json=releaseDirectory,proto3" json:"release_directory,omitempty"` // with RELEASE: only this directory is searched
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *List) Reset() {
@@ -2228,6 +2271,20 @@ func (x *List) GetLifecycle() *SetLifecycle {
 	return nil
 }
 
+func (x *List) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *List) GetReleaseDirectory() string {
+	if x != nil {
+		return x.ReleaseDirectory
+	}
+	return ""
+}
+
 type ListReply struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Header      *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2244,6 +2301,7 @@ type ListReply struct {
 	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
 	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
 	Moves         []*DueMove       `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
+	Releases      []*Release       `protobuf:"bytes,13,rep,name=releases,proto3" json:"releases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2358,6 +2416,13 @@ func (x *ListReply) GetEffect() *LifecycleEffect {
 func (x *ListReply) GetMoves() []*DueMove {
 	if x != nil {
 		return x.Moves
+	}
+	return nil
+}
+
+func (x *ListReply) GetReleases() []*Release {
+	if x != nil {
+		return x.Releases
 	}
 	return nil
 }
@@ -15802,7 +15867,7 @@ var File_messages_actors_proto protoreflect.FileDescriptor
 const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/actors.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/commands.proto\x1a\x14messages/watch.proto\"\x82\x01\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x17messages/commands.proto\x1a\x14messages/watch.proto\"\x82\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
@@ -15914,12 +15979,14 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xe4\x01\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xdf\x02\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
-	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycleB\x06\n" +
+	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
+	"\arelease\x18\x05 \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\arelease\x12B\n" +
+	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectoryB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -15966,7 +16033,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\tR\x04away\"\xee\x03\n" +
+	"\x04away\x18\x06 \x03(\tR\x04away\"\xe4\x04\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -15981,7 +16048,9 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\bone_path\x18\v \x01(\bR\aonePath\x12%\n" +
 	"\x0edirectory_file\x18\n" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
-	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\"^\n" +
+	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
+	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x8c\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -15991,7 +16060,10 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\tLIFECYCLE\x10\x04\x12\n" +
 	"\n" +
 	"\x06EFFECT\x10\x05\x12\r\n" +
-	"\tDUE_MOVES\x10\x06\"\xe7\x03\n" +
+	"\tDUE_MOVES\x10\x06\x12\f\n" +
+	"\bRELEASES\x10\a\x12\v\n" +
+	"\aRELEASE\x10\b\x12\x11\n" +
+	"\rRELEASE_FILES\x10\t\"\x98\x04\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -16006,7 +16078,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\tlifecycle\x18\n" +
 	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
 	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
-	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\"_\n" +
+	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
+	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\"_\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -17446,35 +17519,38 @@ var file_messages_actors_proto_goTypes = []any{
 	(*SetVersioning)(nil),            // 214: tiercel.v1.SetVersioning
 	(*ChangeVersion)(nil),            // 215: tiercel.v1.ChangeVersion
 	(*SetLifecycle)(nil),             // 216: tiercel.v1.SetLifecycle
-	(*ChangeLink)(nil),               // 217: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 218: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 219: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 220: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 221: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 222: tiercel.v1.DueMove
-	(*LinkRef)(nil),                  // 223: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 224: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 225: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 226: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 227: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 228: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 229: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 230: tiercel.v1.Warning
-	(*EventPage)(nil),                // 231: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 232: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 233: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 234: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 235: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 236: tiercel.v1.Command
-	(*Settings)(nil),                 // 237: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 238: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 239: tiercel.v1.JobKind
-	(JobState)(0),                    // 240: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 241: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 242: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 243: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 244: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 245: tiercel.v1.ReaderPin
+	(*ChangeRelease)(nil),            // 217: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),            // 218: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),               // 219: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 220: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 221: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 222: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 223: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 224: tiercel.v1.DueMove
+	(*Release)(nil),                  // 225: tiercel.v1.Release
+	(*LinkRef)(nil),                  // 226: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 227: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 228: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 229: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 230: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 231: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 232: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 233: tiercel.v1.Warning
+	(*EventPage)(nil),                // 234: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 235: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 236: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 237: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 238: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 239: tiercel.v1.Command
+	(*Settings)(nil),                 // 240: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 241: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 242: tiercel.v1.JobKind
+	(JobState)(0),                    // 243: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 244: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 245: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 246: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 247: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 248: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
@@ -17513,317 +17589,320 @@ var file_messages_actors_proto_depIdxs = []int32{
 	214, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
 	215, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
 	216, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	4,   // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	217, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	4,   // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	7,   // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	209, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	4,   // 41: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	4,   // 42: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	7,   // 43: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	210, // 44: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	211, // 45: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 46: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	4,   // 47: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	7,   // 48: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	218, // 49: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	211, // 50: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 51: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 52: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	216, // 53: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	4,   // 54: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	7,   // 55: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	30,  // 56: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	219, // 57: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	220, // 58: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	221, // 59: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	222, // 60: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	210, // 61: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	4,   // 62: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	223, // 63: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	224, // 64: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	4,   // 65: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	7,   // 66: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	225, // 67: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	211, // 68: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 69: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	226, // 70: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	4,   // 71: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	7,   // 72: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	227, // 73: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	228, // 74: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	211, // 75: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	229, // 76: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	62,  // 77: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	230, // 78: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	231, // 79: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	232, // 80: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	40,  // 81: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	200, // 82: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	233, // 83: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	234, // 84: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	4,   // 85: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
-	4,   // 86: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	235, // 87: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
-	4,   // 88: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
-	4,   // 89: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
-	39,  // 90: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
-	4,   // 91: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	42,  // 92: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 93: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	44,  // 94: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	7,   // 95: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 96: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	236, // 97: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 98: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	48,  // 99: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	209, // 100: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	227, // 101: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	62,  // 102: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	50,  // 103: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	234, // 104: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
-	4,   // 105: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	52,  // 106: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 107: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	54,  // 108: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	7,   // 109: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	218, // 110: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 111: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	52,  // 112: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 113: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	7,   // 114: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	2,   // 115: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
-	4,   // 116: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 117: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	60,  // 118: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	62,  // 119: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 120: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	61,  // 121: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	230, // 122: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	4,   // 123: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 124: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 125: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 126: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 127: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 128: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 129: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 130: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 131: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 132: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 133: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 134: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 135: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	4,   // 136: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 137: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	205, // 138: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	4,   // 139: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 140: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 141: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 142: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 143: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 144: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 145: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 146: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 147: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 148: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 149: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 150: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	237, // 151: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 152: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	218, // 153: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 154: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 155: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 156: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	229, // 157: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 158: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 159: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	50,  // 160: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 161: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 162: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 163: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 164: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	238, // 165: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 166: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	62,  // 167: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	229, // 168: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	100, // 169: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	100, // 170: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 171: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 172: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	102, // 173: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	50,  // 174: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	206, // 175: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	102, // 176: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 177: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 178: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 179: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	107, // 180: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	229, // 181: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	62,  // 182: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	211, // 183: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 184: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 185: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 186: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	102, // 187: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 188: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 189: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 190: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 191: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 192: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 193: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 194: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 195: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 196: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 197: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 198: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 199: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	123, // 200: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	118, // 201: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 202: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 203: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 204: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	239, // 205: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 206: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 207: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	123, // 208: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	232, // 209: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	118, // 210: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 211: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	240, // 212: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 213: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 214: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 215: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	127, // 216: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	61,  // 217: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 218: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 219: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 220: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	130, // 221: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	211, // 222: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 223: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	241, // 224: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 225: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	237, // 226: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 227: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 228: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	227, // 229: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 230: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 231: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 232: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	136, // 233: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	242, // 234: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
-	4,   // 235: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	243, // 236: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
-	4,   // 237: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 238: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	136, // 239: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 240: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 241: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 242: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	141, // 243: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 244: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 245: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 246: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	145, // 247: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 248: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 249: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	147, // 250: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	148, // 251: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 252: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 253: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 254: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	151, // 255: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	228, // 256: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 257: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 258: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 259: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	141, // 260: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 261: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	236, // 262: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 263: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 264: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 265: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 266: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 267: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	159, // 268: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	236, // 269: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	48,  // 270: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	236, // 271: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 272: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	244, // 273: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	50,  // 274: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 275: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 276: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 277: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 278: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 279: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 280: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 281: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 282: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 283: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 284: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	182, // 285: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 286: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 287: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 288: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 289: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	186, // 290: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 291: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 292: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 293: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 294: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	189, // 295: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	192, // 296: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	144, // 297: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	149, // 298: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	152, // 299: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	197, // 300: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 301: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 302: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	188, // 303: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 304: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 305: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 306: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 307: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	190, // 308: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	196, // 309: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	146, // 310: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	150, // 311: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	153, // 312: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	198, // 313: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 314: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 315: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 316: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 317: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	191, // 318: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	218, // 319: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 320: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	245, // 321: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 322: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	245, // 323: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 324: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 325: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	245, // 326: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 327: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 328: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	211, // 329: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 330: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 331: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 332: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	199, // 333: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 334: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	238, // 335: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	201, // 336: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	230, // 337: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 338: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 339: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 340: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	218, // 341: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	342, // [342:342] is the sub-list for method output_type
-	342, // [342:342] is the sub-list for method input_type
-	342, // [342:342] is the sub-list for extension type_name
-	342, // [342:342] is the sub-list for extension extendee
-	0,   // [0:342] is the sub-list for field type_name
+	217, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	218, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	4,   // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	219, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	4,   // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	7,   // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	209, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	4,   // 43: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	4,   // 44: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	7,   // 45: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	210, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	211, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 48: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	4,   // 49: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	7,   // 50: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	220, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	211, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 53: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 54: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	216, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	4,   // 56: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	7,   // 57: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	30,  // 58: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	221, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	222, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	223, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	224, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	225, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	210, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	4,   // 65: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	226, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	227, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	4,   // 68: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	7,   // 69: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	228, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	211, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 72: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	229, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	4,   // 74: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	7,   // 75: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	230, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	231, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	211, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	232, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	62,  // 80: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	233, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	234, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	235, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	40,  // 84: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	200, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	236, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	237, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 88: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
+	4,   // 89: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
+	238, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	4,   // 91: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
+	4,   // 92: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
+	39,  // 93: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
+	4,   // 94: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	42,  // 95: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 96: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	44,  // 97: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	7,   // 98: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 99: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	239, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 101: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	48,  // 102: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	209, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	230, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	62,  // 105: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	50,  // 106: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	237, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 108: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	52,  // 109: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 110: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	54,  // 111: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	7,   // 112: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	220, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 114: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	52,  // 115: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 116: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	7,   // 117: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	2,   // 118: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
+	4,   // 119: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 120: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	60,  // 121: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	62,  // 122: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 123: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	61,  // 124: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	233, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 126: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 127: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 128: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 129: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 130: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 131: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 132: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 133: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 134: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 135: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 136: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 137: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 138: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	4,   // 139: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 140: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	205, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	4,   // 142: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 143: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 144: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 145: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 146: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 147: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 148: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 149: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 150: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 151: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 152: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 153: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	240, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 155: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	220, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 157: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 158: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 159: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	232, // 160: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 161: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 162: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	50,  // 163: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 164: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 165: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 166: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 167: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	241, // 168: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 169: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	62,  // 170: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	232, // 171: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	100, // 172: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	100, // 173: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 174: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 175: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	102, // 176: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	50,  // 177: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	206, // 178: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	102, // 179: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 180: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 181: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 182: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	107, // 183: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	232, // 184: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	62,  // 185: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	211, // 186: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 187: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 188: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 189: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	102, // 190: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 191: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 192: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 193: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 194: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 195: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 196: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 197: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 198: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 199: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 200: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 201: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 202: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	123, // 203: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	118, // 204: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 205: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 206: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 207: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	242, // 208: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 209: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 210: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	123, // 211: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	235, // 212: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	118, // 213: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 214: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	243, // 215: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 216: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 217: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 218: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	127, // 219: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	61,  // 220: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 221: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 222: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 223: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	130, // 224: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	211, // 225: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 226: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	244, // 227: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 228: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	240, // 229: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 230: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 231: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	230, // 232: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 233: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 234: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 235: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	136, // 236: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	245, // 237: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 238: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	246, // 239: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 240: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 241: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	136, // 242: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 243: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 244: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 245: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	141, // 246: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 247: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 248: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 249: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	145, // 250: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 251: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 252: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	147, // 253: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	148, // 254: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 255: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 256: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 257: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	151, // 258: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	231, // 259: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 260: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 261: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 262: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	141, // 263: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 264: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	239, // 265: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 266: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 267: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 268: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 269: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 270: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	159, // 271: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	239, // 272: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	48,  // 273: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	239, // 274: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 275: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	247, // 276: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	50,  // 277: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 278: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 279: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 280: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 281: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 282: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 283: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 284: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 285: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 286: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 287: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	182, // 288: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 289: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 290: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 291: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 292: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	186, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 294: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 295: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 296: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 297: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	189, // 298: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	192, // 299: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	144, // 300: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	149, // 301: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	152, // 302: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	197, // 303: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 304: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 305: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	188, // 306: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 307: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 308: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 309: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 310: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	190, // 311: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	196, // 312: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	146, // 313: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	150, // 314: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	153, // 315: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	198, // 316: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 317: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 318: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 319: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 320: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	191, // 321: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	220, // 322: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 323: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	248, // 324: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 325: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	248, // 326: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 327: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 328: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	248, // 329: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 330: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 331: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	211, // 332: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 333: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 334: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 335: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	199, // 336: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 337: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	241, // 338: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	201, // 339: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	233, // 340: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 341: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 342: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 343: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	220, // 344: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	345, // [345:345] is the sub-list for method output_type
+	345, // [345:345] is the sub-list for method input_type
+	345, // [345:345] is the sub-list for extension type_name
+	345, // [345:345] is the sub-list for extension extendee
+	0,   // [0:345] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -17834,6 +17913,7 @@ func file_messages_actors_proto_init() {
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
+	file_messages_releases_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_commands_proto_init()
@@ -17842,6 +17922,8 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),
+		(*EditVersions_Release)(nil),
+		(*EditVersions_MoveDirectory)(nil),
 	}
 	file_messages_actors_proto_msgTypes[184].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),

@@ -149,6 +149,8 @@ type Command struct {
 	//	*Command_SetLifecycle
 	//	*Command_Evict
 	//	*Command_SetPin
+	//	*Command_ChangeRelease
+	//	*Command_MoveDirectory
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -713,6 +715,24 @@ func (x *Command) GetSetPin() *SetPin {
 	return nil
 }
 
+func (x *Command) GetChangeRelease() *ChangeRelease {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeRelease); ok {
+			return x.ChangeRelease
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetMoveDirectory() *MoveDirectory {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_MoveDirectory); ok {
+			return x.MoveDirectory
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -921,6 +941,14 @@ type Command_SetPin struct {
 	SetPin *SetPin `protobuf:"bytes,78,opt,name=set_pin,json=setPin,proto3,oneof"`
 }
 
+type Command_ChangeRelease struct {
+	ChangeRelease *ChangeRelease `protobuf:"bytes,79,opt,name=change_release,json=changeRelease,proto3,oneof"`
+}
+
+type Command_MoveDirectory struct {
+	MoveDirectory *MoveDirectory `protobuf:"bytes,80,opt,name=move_directory,json=moveDirectory,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1022,6 +1050,10 @@ func (*Command_SetLifecycle) isCommand_Kind() {}
 func (*Command_Evict) isCommand_Kind() {}
 
 func (*Command_SetPin) isCommand_Kind() {}
+
+func (*Command_ChangeRelease) isCommand_Kind() {}
+
+func (*Command_MoveDirectory) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -4903,7 +4935,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xe2\x1b\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xf6\x1c\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4975,7 +5007,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"moveRecord\x12E\n" +
 	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleB\x04\xc0\xf3\x18\x05H\x00R\fsetLifecycle\x12/\n" +
 	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictB\x04\xc0\xf3\x18\x05H\x00R\x05evict\x123\n" +
-	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinB\x04\xc0\xf3\x18\x05H\x00R\x06setPinB\x06\n" +
+	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinB\x04\xc0\xf3\x18\x05H\x00R\x06setPin\x12H\n" +
+	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseB\x04\xc0\xf3\x18\bH\x00R\rchangeRelease\x12H\n" +
+	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryB\x04\xc0\xf3\x18\bH\x00R\rmoveDirectoryB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -5412,21 +5446,23 @@ var file_messages_commands_proto_goTypes = []any{
 	(*ChangeLink)(nil),         // 60: tiercel.v1.ChangeLink
 	(*SetLifecycle)(nil),       // 61: tiercel.v1.SetLifecycle
 	(*SetPin)(nil),             // 62: tiercel.v1.SetPin
-	(*TierRow)(nil),            // 63: tiercel.v1.TierRow
-	(*Settings)(nil),           // 64: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 65: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),         // 66: tiercel.v1.ObjectLock
-	(*Extent)(nil),             // 67: tiercel.v1.Extent
-	(VersioningState)(0),       // 68: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 69: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 70: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 71: tiercel.v1.Election
-	(WorkerState)(0),           // 72: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 73: tiercel.v1.StormBrake
-	(JobKind)(0),               // 74: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 75: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 76: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 77: tiercel.v1.LicenseRow
+	(*ChangeRelease)(nil),      // 63: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),      // 64: tiercel.v1.MoveDirectory
+	(*TierRow)(nil),            // 65: tiercel.v1.TierRow
+	(*Settings)(nil),           // 66: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 67: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),         // 68: tiercel.v1.ObjectLock
+	(*Extent)(nil),             // 69: tiercel.v1.Extent
+	(VersioningState)(0),       // 70: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 71: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 72: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 73: tiercel.v1.Election
+	(WorkerState)(0),           // 74: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 75: tiercel.v1.StormBrake
+	(JobKind)(0),               // 76: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 77: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 78: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 79: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5480,52 +5516,54 @@ var file_messages_commands_proto_depIdxs = []int32{
 	61, // 48: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
 	16, // 49: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
 	62, // 50: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	63, // 51: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	64, // 52: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	48, // 53: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	57, // 54: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 55: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	65, // 56: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	66, // 57: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	5,  // 58: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	67, // 59: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 60: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 61: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 62: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 63: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 64: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	68, // 65: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	69, // 66: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 67: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	58, // 68: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	66, // 69: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	59, // 70: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	67, // 71: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 72: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	70, // 73: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	71, // 74: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	72, // 75: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	72, // 76: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	73, // 77: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 78: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 79: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	67, // 80: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	67, // 81: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	39, // 82: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	67, // 83: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	67, // 84: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	74, // 85: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	75, // 86: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	76, // 87: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	64, // 88: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	63, // 89: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	77, // 90: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 91: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	63, // 51: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	64, // 52: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	65, // 53: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	66, // 54: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	48, // 55: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	57, // 56: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 57: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	67, // 58: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	68, // 59: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	5,  // 60: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	69, // 61: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 62: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 63: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 64: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 65: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 66: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	70, // 67: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	71, // 68: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 69: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	58, // 70: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	68, // 71: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	59, // 72: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	69, // 73: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 74: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	72, // 75: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	73, // 76: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	74, // 77: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	74, // 78: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	75, // 79: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 80: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 81: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	69, // 82: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	69, // 83: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	39, // 84: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
+	69, // 85: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
+	69, // 86: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
+	76, // 87: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	77, // 88: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	78, // 89: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	66, // 90: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	65, // 91: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	79, // 92: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 93: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5536,6 +5574,7 @@ func file_messages_commands_proto_init() {
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
+	file_messages_releases_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
@@ -5591,6 +5630,8 @@ func file_messages_commands_proto_init() {
 		(*Command_SetLifecycle)(nil),
 		(*Command_Evict)(nil),
 		(*Command_SetPin)(nil),
+		(*Command_ChangeRelease)(nil),
+		(*Command_MoveDirectory)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}

@@ -37,7 +37,9 @@ type LifecycleRule struct {
 	AbortUploadsAfterSeconds uint64                 `protobuf:"varint,8,opt,name=abort_uploads_after_seconds,json=abortUploadsAfterSeconds,proto3" json:"abort_uploads_after_seconds,omitempty"` // without a new part; 0: as uploads.expire_after_seconds says
 	// The S3 rules from which it was made, so that S3 clients read back what they wrote. No decision depends on it.
 	// At most model.MaxRuleSourceBytes. A rule with a source may have no action.
-	Source        []byte `protobuf:"bytes,9,opt,name=source,proto3" json:"source,omitempty"`
+	Source []byte `protobuf:"bytes,9,opt,name=source,proto3" json:"source,omitempty"`
+	// Of a directory's releases, the newest N stay, and so do the current one and those marked to be kept; 0: not set.
+	KeepReleases  uint32 `protobuf:"varint,10,opt,name=keep_releases,json=keepReleases,proto3" json:"keep_releases,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -133,6 +135,13 @@ func (x *LifecycleRule) GetSource() []byte {
 		return x.Source
 	}
 	return nil
+}
+
+func (x *LifecycleRule) GetKeepReleases() uint32 {
+	if x != nil {
+		return x.KeepReleases
+	}
+	return 0
 }
 
 // Removes the rule of a prefix, or with `below` all rules whose prefix begins with it. Then adds `rules`, which must
@@ -469,7 +478,7 @@ var File_messages_lifecycle_proto protoreflect.FileDescriptor
 const file_messages_lifecycle_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/lifecycle.proto\x12\n" +
-	"tiercel.v1\"\x9d\x03\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\"\xc8\x03\n" +
 	"\rLifecycleRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x14expire_after_seconds\x18\x02 \x01(\x04R\x12expireAfterSeconds\x12 \n" +
@@ -480,7 +489,9 @@ const file_messages_lifecycle_proto_rawDesc = "" +
 	"\x15keep_versions_seconds\x18\x06 \x01(\x04H\x00R\x13keepVersionsSeconds\x88\x01\x01\x122\n" +
 	"\x15remove_delete_markers\x18\a \x01(\bR\x13removeDeleteMarkers\x12=\n" +
 	"\x1babort_uploads_after_seconds\x18\b \x01(\x04R\x18abortUploadsAfterSeconds\x12\x16\n" +
-	"\x06source\x18\t \x01(\fR\x06sourceB\x18\n" +
+	"\x06source\x18\t \x01(\fR\x06source\x12)\n" +
+	"\rkeep_releases\x18\n" +
+	" \x01(\rB\x04\xc0\xf3\x18\bR\fkeepReleasesB\x18\n" +
 	"\x16_keep_versions_seconds\"\x85\x01\n" +
 	"\fSetLifecycle\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
@@ -549,6 +560,7 @@ func file_messages_lifecycle_proto_init() {
 	if File_messages_lifecycle_proto != nil {
 		return
 	}
+	file_messages_options_proto_init()
 	file_messages_lifecycle_proto_msgTypes[0].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -420,8 +420,11 @@ type FileRow struct {
 	ChargedMetaBytes uint64      `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta. 0 if it was written before cluster version 6
 	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	Lock             *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                                    // empty: it has no retention and never had a hold
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Id of the SharedChargeRow that is charged for the content in place of this row; 0: none.
+	SharedCharge  uint64          `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
+	Leases        []*ReleaseLease `protobuf:"bytes,62,rep,name=leases,proto3" json:"leases,omitempty"` // only in the id row of a release
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FileRow) Reset() {
@@ -604,6 +607,20 @@ func (x *FileRow) GetChargedBytes() uint64 {
 func (x *FileRow) GetLock() *ObjectLock {
 	if x != nil {
 		return x.Lock
+	}
+	return nil
+}
+
+func (x *FileRow) GetSharedCharge() uint64 {
+	if x != nil {
+		return x.SharedCharge
+	}
+	return 0
+}
+
+func (x *FileRow) GetLeases() []*ReleaseLease {
+	if x != nil {
+		return x.Leases
 	}
 	return nil
 }
@@ -3492,6 +3509,7 @@ type CommandResult struct {
 	Versioned      bool                   `protobuf:"varint,11,opt,name=versioned,proto3" json:"versioned,omitempty"`                           // as in the FileRow that was written or removed
 	DeleteMarker   bool                   `protobuf:"varint,12,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the same
 	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry
+	Release        *Release               `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3617,6 +3635,13 @@ func (x *CommandResult) GetVerdicts() []byte {
 	return nil
 }
 
+func (x *CommandResult) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
 type LinkStamp_Seen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -3734,7 +3759,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x14messages/space.proto\"\xbf\x01\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xbf\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -3744,7 +3769,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xf3\x06\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xde\a\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3772,7 +3797,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12,\n" +
 	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x124\n" +
-	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x04lock\x1a7\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x04lock\x12-\n" +
+	"\rshared_charge\x18= \x01(\x06B\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\fsharedCharge\x12:\n" +
+	"\x06leases\x18> \x03(\v2\x18.tiercel.v1.ReleaseLeaseB\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\x06leases\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
@@ -4111,7 +4138,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xd4\x03\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\x83\x04\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -4128,7 +4155,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	" \x01(\rR\x04tier\x12\x1c\n" +
 	"\tversioned\x18\v \x01(\bR\tversioned\x12#\n" +
 	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x12\x1a\n" +
-	"\bverdicts\x18\r \x01(\fR\bverdicts\x1a:\n" +
+	"\bverdicts\x18\r \x01(\fR\bverdicts\x12-\n" +
+	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*O\n" +
@@ -4226,54 +4254,58 @@ var file_messages_rows_proto_goTypes = []any{
 	(*LinkStamp_Seen)(nil),   // 38: tiercel.v1.LinkStamp.Seen
 	(*ExpiredRow_Gap)(nil),   // 39: tiercel.v1.ExpiredRow.Gap
 	nil,                      // 40: tiercel.v1.CommandResult.DetailsEntry
-	(*LifecycleTotals)(nil),  // 41: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 42: tiercel.v1.BackupPin
+	(*ReleaseLease)(nil),     // 41: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),  // 42: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 43: tiercel.v1.BackupPin
+	(*Release)(nil),          // 44: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
 	37, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	38, // 4: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	5,  // 5: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 6: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	11, // 7: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	12, // 8: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	30, // 9: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	30, // 10: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	16, // 11: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	15, // 12: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	17, // 13: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 14: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	8,  // 15: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	39, // 16: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	17, // 17: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	41, // 18: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	41, // 19: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	22, // 20: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	36, // 21: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	36, // 22: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 23: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	26, // 24: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 25: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 26: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	35, // 27: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	34, // 28: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	31, // 29: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	29, // 30: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	30, // 31: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	28, // 32: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	30, // 33: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	42, // 34: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 35: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 36: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	33, // 37: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	40, // 38: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	41, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	38, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	5,  // 6: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 7: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	11, // 8: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	12, // 9: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	30, // 10: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	30, // 11: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	16, // 12: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	15, // 13: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	17, // 14: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 15: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	8,  // 16: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	39, // 17: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	17, // 18: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	42, // 19: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	42, // 20: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	22, // 21: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	36, // 22: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	36, // 23: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 24: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	26, // 25: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 26: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 27: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	35, // 28: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	34, // 29: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	31, // 30: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	29, // 31: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	30, // 32: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	28, // 33: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	30, // 34: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	43, // 35: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 36: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 37: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	33, // 38: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	40, // 39: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	44, // 40: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	41, // [41:41] is the sub-list for method output_type
+	41, // [41:41] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4283,6 +4315,7 @@ func file_messages_rows_proto_init() {
 	}
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
+	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
 	file_messages_rows_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}

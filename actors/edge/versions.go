@@ -36,3 +36,17 @@ func (c *Client) ChangeVersion(ctx context.Context, change *messages.ChangeVersi
 		Header: &messages.Header{}, Kind: &messages.EditVersions_Version{Version: change},
 	})
 }
+
+// ChangeRelease logs a change of a directory's releases. internal/releases describes the actions.
+func (c *Client) ChangeRelease(ctx context.Context, change *messages.ChangeRelease) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "change release", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Release{Release: change},
+	})
+}
+
+// MoveDirectory renames all files below a directory in one log entry.
+func (c *Client) MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "move directory", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_MoveDirectory{MoveDirectory: move},
+	})
+}

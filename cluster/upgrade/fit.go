@@ -19,7 +19,11 @@ import (
 //	   quotas count metadata and can limit files; a tenant has a limit of links
 //	7  a link does not change the attributes of a locked version; a job can fail; the copies that must remain are
 //	   counted by host; the event of a loss has its tier
-const Newest = 7
+//	8  releases; directories can be renamed
+const Newest = 8
+
+// Releases is the first cluster version with releases and renames of directories.
+const Releases = 8
 
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.
 const Pins = 5

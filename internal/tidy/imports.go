@@ -99,6 +99,7 @@ var layers = []layer{
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
 	{dir: "internal/version"},
+	{dir: "internal/releases", may: []string{"cluster/model", "cluster/release", "messages"}},
 	{dir: "internal/multipart", may: []string{"cluster/model", "messages"}},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
 	{dir: "internal", outside: anyModule, never: frameless},

@@ -1,0 +1,106 @@
+package model
+
+import "strings"
+
+// LatestRelease names the current release of a directory.
+const LatestRelease = "latest"
+
+// Limits of releases.
+const (
+	MaxReleaseFiles          = 10_000 // of a release, of the content that it replaces, and of a renamed directory
+	MaxReleases              = 1_000  // of one directory, including deleted ones that have leases
+	MaxReleaseNameBytes      = 128
+	MaxReleaseDirectoryBytes = 900
+	MaxLeases                = 1_000 // of one release
+	DefaultLeaseSeconds      = 600
+	MaxLeaseSeconds          = 3_600
+)
+
+// Values of DetailReason in errors about releases.
+const (
+	ReasonNoRelease      = "no_release"      // not_found: the release is missing, not just a file of it
+	ReasonNoStaging      = "no_staging"      // not_found: a managed staging directory has ended, or never existed
+	ReasonEmptyDirectory = "empty_directory" // not_found: there is nothing to publish or to rename
+	ReasonReleaseExists  = "release_exists"  // conflict: the name has other content
+	ReasonStagedTier     = "staged_tier"     // conflict: a staged file is less durable than its target
+	ReasonHasReleases    = "has_releases"    // conflict: a directory with releases cannot be renamed
+	ReasonReleasesFull   = "releases_full"   // conflict: MaxReleases
+	ReasonExpectFiles    = "expect_files"    // precondition_failed
+	ReasonIfCurrent      = "if_current"      // precondition_failed
+	ReasonTooManyFiles   = "too_many_files"  // too_large: MaxReleaseFiles
+	ReasonLeasesFull     = "leases_full"     // overloaded: MaxLeases
+)
+
+const (
+	// ReleasesDir holds the rows of a tenant's releases (cluster/release). No client may name a path in it.
+	ReleasesDir = RecordsDir + "releases/"
+	// StagingRecordsDir holds one record for each managed staging directory.
+	StagingRecordsDir = RecordsDir + "staging/"
+	// StagingSegment is the name of the directories that hold managed staging directories.
+	StagingSegment = ".tiercel-staging"
+	// ReleaseSegment separates a directory from the rows of its releases, below ReleasesDir.
+	ReleaseSegment = ".@"
+	// DirectoryMarker is the name of the file that stands for an S3 key that ends with "/".
+	DirectoryMarker = ".s3-directory"
+)
+
+// InReleasesDir reports whether a path or a prefix is inside ReleasesDir.
+func InReleasesDir(path string) bool { return strings.HasPrefix(path, ReleasesDir) }
+
+// InStaging reports whether a path or a prefix is below a directory named StagingSegment.
+func InStaging(path string) bool { return strings.Contains(path, "/"+StagingSegment+"/") }
+
+// AsDirectory returns a path with "/" at its end. An empty path stays empty.
+func AsDirectory(path string) string {
+	if path == "" || strings.HasSuffix(path, "/") {
+		return path
+	}
+	return path + "/"
+}
+
+// IsReleaseID reports whether s has the form of a release's id: 40 lower-case hex digits.
+func IsReleaseID(s string) bool { return len(s) == 40 && strings.Trim(s, "0123456789abcdef") == "" }
+
+// CheckReleaseName returns invalid_argument unless a new release may have this name.
+func CheckReleaseName(name string) error {
+	const op = "check release name"
+	foreign := func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
+	}
+	switch {
+	case name == "" || len(name) > MaxReleaseNameBytes || strings.ContainsFunc(name, foreign):
+		return Errorf(CodeInvalidArgument, op, `the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`,
+			MaxReleaseNameBytes)
+	case name == LatestRelease || name == "main" || name == "." || name == ".." || IsReleaseID(strings.ToLower(name)):
+		return Errorf(CodeInvalidArgument, op,
+			`%q cannot be the name of a release: "latest", "main", ".", ".." and 40 hex digits are reserved`, name)
+	}
+	return nil
+}
+
+// CheckReleaseRef returns invalid_argument unless ref is the name of a release, an id, or LatestRelease.
+func CheckReleaseRef(ref string) error {
+	if ref == LatestRelease || IsReleaseID(ref) {
+		return nil
+	}
+	return CheckReleaseName(ref)
+}
+
+// CheckDirectory returns invalid_argument unless dir is a directory of users, other than the root, and ends with "/".
+func CheckDirectory(dir string) error {
+	if dir == "/" || !strings.HasSuffix(dir, "/") || InRecordsDir(dir) {
+		return Errorf(CodeInvalidArgument, "check directory",
+			"name a directory such as /models/llm/, other than / and outside of %s", RecordsDir)
+	}
+	return CheckPrefix(dir)
+}
+
+// CheckReleaseDirectory is CheckDirectory for a directory that may have releases.
+func CheckReleaseDirectory(dir string) error {
+	if len(dir) > MaxReleaseDirectoryBytes || InStaging(dir) || strings.Contains(dir, "/"+ReleaseSegment+"/") {
+		return Errorf(CodeInvalidArgument, "check directory",
+			"a directory with releases has at most %d bytes, and no segment %q or %q",
+			MaxReleaseDirectoryBytes, StagingSegment, ReleaseSegment)
+	}
+	return CheckDirectory(dir)
+}

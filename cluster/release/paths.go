@@ -1,0 +1,85 @@
+package release
+
+import (
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// The kinds of rows in a directory's store. Each is the first segment of their paths there.
+const (
+	KindFile    = "files"
+	KindName    = "names"
+	KindID      = "ids"
+	KindCurrent = "current"
+)
+
+// Below returns the stored prefix of the releases of all directories that begin with a prefix.
+func Below(prefix string) string { return model.ReleasesDir + strings.TrimPrefix(prefix, "/") }
+
+// Store returns the stored directory with the rows of a directory's releases.
+func Store(dir string) string { return Below(dir) + model.ReleaseSegment + "/" }
+
+// FilesDir returns the stored directory with the files of a release.
+func FilesDir(dir, id string) string { return Store(dir) + KindFile + "/" + id + "/" }
+
+// NamePath returns the stored path of a release's record. An empty name gives the prefix of all records.
+func NamePath(dir, name string) string { return Store(dir) + KindName + "/" + name }
+
+// IDPath returns the stored path of a release's id row. An empty id gives the prefix of all id rows.
+func IDPath(dir, id string) string { return Store(dir) + KindID + "/" + id }
+
+// CurrentPath returns the stored path of the row that names a directory's current release.
+func CurrentPath(dir string) string { return Store(dir) + KindCurrent }
+
+// FilePath returns the stored path of a user's path or prefix, which must be within the release's directory.
+func FilePath(r *messages.Release, path string) string {
+	return FilesDir(r.Directory, r.Id) + strings.TrimPrefix(path, r.Directory)
+}
+
+// Place is a parsed stored path.
+type Place struct {
+	Directory, Kind string
+	Key             string // the name for KindName, the id for KindFile and KindID
+	Relative        string // of KindFile: the file's path within the directory
+}
+
+// Parse splits a stored path. It reports false if the path is not in a directory's store.
+func Parse(stored string) (p Place, ok bool) {
+	if !model.InReleasesDir(stored) {
+		return p, false
+	}
+	dir, rest, ok := strings.Cut(stored[len(model.ReleasesDir)-1:], "/"+model.ReleaseSegment+"/")
+	p.Directory = dir + "/"
+	p.Kind, rest, _ = strings.Cut(rest, "/")
+	p.Key, p.Relative, _ = strings.Cut(rest, "/")
+	return p, ok
+}
+
+// UserPath returns the path at which users see a file of a release. It returns any other path unchanged.
+func UserPath(stored string) string {
+	if p, ok := Parse(stored); ok && p.Kind == KindFile {
+		return p.Directory + p.Relative
+	}
+	return stored
+}
+
+// IsMarker reports whether a path is that of an S3 directory marker, which is no file of a release.
+func IsMarker(path string) bool { return strings.HasSuffix(path, "/"+model.DirectoryMarker) }
+
+// StagingDir returns the managed staging directory that contains a path or a prefix, or "".
+func StagingDir(path string) string {
+	const segment = "/" + model.StagingSegment + "/"
+	_, rest, found := strings.Cut(path, segment)
+	_, rest, closed := strings.Cut(rest, "/")
+	if !found || !closed || model.InRecordsDir(path) {
+		return ""
+	}
+	return path[:len(path)-len(rest)]
+}
+
+// StagingRecord returns the stored path of the record of a managed staging directory.
+func StagingRecord(staging string) string {
+	return model.StagingRecordsDir + strings.Trim(staging, "/")
+}

@@ -1,0 +1,143 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Store is the cluster. *edge.Client implements it, and describes the methods.
+type Store interface {
+	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
+	ChangeRelease(ctx context.Context, change *messages.ChangeRelease) (*messages.CommandResult, error)
+	MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error)
+}
+
+// Service acts on the releases of one tenant. It has no state, and is safe for concurrent use.
+type Service struct {
+	Store  Store
+	Tenant string
+}
+
+// Publication is a request to publish a release.
+type Publication struct {
+	Directory, Name string
+	From            string  // the staging directory; empty: the directory's present content gets the name
+	ExpectFiles     *uint64 // nil: any number
+	IfCurrent       *string // name or id of the current release; empty: there must be none; nil: no condition
+	Keep            bool
+}
+
+func (s Service) change(
+	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
+) (*messages.CommandResult, error) {
+	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
+	return s.Store.ChangeRelease(ctx, m)
+}
+
+// Publish creates a release, makes the directory equal to it, makes it current, and removes the staged files. A repeat
+// returns the existing release, and does not change which one is current.
+//
+// Errors: conflict (release_exists, staged_tier, releases_full), precondition_failed (expect_files, if_current),
+// not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded.
+func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{
+		Name: p.Name, From: p.From, ExpectFiles: p.ExpectFiles, IfCurrent: p.IfCurrent, Keep: p.Keep,
+	})
+	return res.GetRelease(), err
+}
+
+// Activate makes a release current, and the directory equal to it. ifCurrent is as in Publication; it also holds if the
+// release is current already, so a retry is safe.
+func (s Service) Activate(ctx context.Context, dir, ref string, ifCurrent *string) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_ACTIVATE, dir,
+		&messages.ChangeRelease{Name: ref, IfCurrent: ifCurrent})
+	return res.GetRelease(), err
+}
+
+// Delete removes a release, and leaves the directory's plain files. Leases keep it readable by its id.
+func (s Service) Delete(ctx context.Context, dir, ref string) error {
+	_, err := s.change(ctx, messages.ChangeRelease_DELETE, dir, &messages.ChangeRelease{Name: ref})
+	return err
+}
+
+// SetKeep sets whether a release is exempt from keep_releases.
+func (s Service) SetKeep(ctx context.Context, dir, ref string, keep bool) (*messages.Release, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_SET_KEEP, dir, &messages.ChangeRelease{Name: ref, Keep: keep})
+	return res.GetRelease(), err
+}
+
+// Lease keeps a release readable by its id for some seconds, even if it is deleted.
+type Lease struct {
+	ID      string
+	Seconds uint32
+	Release *messages.Release
+}
+
+// Lease takes a lease, or renews the lease `renew`. To renew, ref should be the release's id. 0 seconds mean
+// model.DefaultLeaseSeconds. A lease that has expired is taken again, unless the release was deleted. The error is
+// overloaded (leases_full) if the release has too many leases.
+func (s Service) Lease(ctx context.Context, dir, ref, renew string, seconds uint32) (Lease, error) {
+	m := &messages.ChangeRelease{Name: ref, LeaseSeconds: cmp.Or(seconds, model.DefaultLeaseSeconds)}
+	if renew != "" {
+		var err error
+		if m.Lease, err = parseLease(renew); err != nil {
+			return Lease{}, err
+		}
+	}
+	res, err := s.change(ctx, messages.ChangeRelease_LEASE, dir, m)
+	if err != nil {
+		return Lease{}, err
+	}
+	return Lease{ID: fmt.Sprintf("%016x", res.Id), Seconds: m.LeaseSeconds, Release: res.Release}, nil
+}
+
+// EndLease ends a lease of the release with an id. It succeeds if the lease or the release is gone.
+func (s Service) EndLease(ctx context.Context, dir, id, lease string) error {
+	n, err := parseLease(lease)
+	if err == nil {
+		_, err = s.change(ctx, messages.ChangeRelease_END_LEASE, dir, &messages.ChangeRelease{Name: id, Lease: n})
+	}
+	return err
+}
+
+func parseLease(lease string) (uint64, error) {
+	n, err := strconv.ParseUint(lease, 16, 64)
+	if err != nil || n == 0 {
+		return 0, model.Errorf(model.CodeInvalidArgument, "lease", "the lease must be one that the server has returned")
+	}
+	return n, nil
+}
+
+// Stage creates a managed staging directory for releases of dir, and returns its path, which ends with "/". It ends
+// when it is published, discarded, or idle for as long as an idle upload.
+func (s Service) Stage(ctx context.Context, dir string) (string, error) {
+	res, err := s.change(ctx, messages.ChangeRelease_STAGE, dir, &messages.ChangeRelease{})
+	return res.GetDetails()["path"], err
+}
+
+// Discard removes a managed staging directory with its files. It succeeds if there is none.
+func (s Service) Discard(ctx context.Context, staging string) error {
+	for {
+		res, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", &messages.ChangeRelease{From: staging})
+		if err != nil || res.Id == 0 {
+			return err
+		}
+	}
+}
+
+// MoveDirectory renames a directory in one log entry, and returns the number of its files. With overwrite, `to` may
+// have files, and those of the same names are replaced.
+//
+// Errors: not_found (empty_directory), conflict (directory_exists, has_releases), too_large (too_many_files),
+// quota_exceeded.
+func (s Service) MoveDirectory(ctx context.Context, from, to string, overwrite bool) (int, error) {
+	res, err := s.Store.MoveDirectory(ctx, &messages.MoveDirectory{
+		Tenant: s.Tenant, From: model.AsDirectory(from), To: model.AsDirectory(to), Overwrite: overwrite,
+	})
+	return int(res.GetId()), err
+}

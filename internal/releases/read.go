@@ -1,0 +1,177 @@
+package releases
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func (s Service) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
+	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, s.Tenant
+	return s.Store.List(ctx, req)
+}
+
+// List returns the releases of a directory, newest first.
+func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, error) {
+	dir = model.AsDirectory(dir)
+	if err := model.CheckReleaseDirectory(dir); err != nil {
+		return nil, err
+	}
+	var all []*messages.Release
+	page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASES, Prefix: dir})
+	for _, r := range page.GetReleases() {
+		r.Directory = dir // left out, so that all releases fit into one message
+		all = append(all, r)
+	}
+	return all, err
+}
+
+// Get returns a release of exactly this directory.
+func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, error) {
+	dir = model.AsDirectory(dir)
+	if err := model.CheckReleaseDirectory(dir); err != nil {
+		return nil, err
+	}
+	return s.find(ctx, &messages.List{ReleaseDirectory: dir, Release: ref})
+}
+
+// Resolve returns the release of the deepest directory that has it, among those with which path begins. The path
+// "/models/llm/" includes that directory, and "/models/llm" does not.
+func (s Service) Resolve(ctx context.Context, path, ref string) (*messages.Release, error) {
+	return s.find(ctx, &messages.List{Prefix: path, Release: ref})
+}
+
+func (s Service) find(ctx context.Context, req *messages.List) (*messages.Release, error) {
+	if err := model.CheckReleaseRef(req.Release); err != nil {
+		return nil, err
+	}
+	req.Of = messages.List_RELEASE
+	page, err := s.list(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	return page.Releases[0], nil
+}
+
+// StoredPath returns the path under which the store reads or copies a file of a release. path is the user's path, and
+// begins with the release's directory.
+func StoredPath(r *messages.Release, path string) string { return release.FilePath(r, path) }
+
+// readAttempts limits how often Read starts again because its release was deleted.
+const readAttempts = 8
+
+// Read resolves ref for a file, and calls read with the release and the file's StoredPath. read may return not_found
+// only if it has had no effect. If the release was deleted meanwhile, Read resolves ref again, so a not_found without
+// model.ReasonNoRelease means that the release has no such file.
+func (s Service) Read(ctx context.Context, path, ref string, read func(r *messages.Release, stored string) error) error {
+	for range readAttempts {
+		r, err := s.Resolve(ctx, path, ref)
+		if err != nil {
+			return err
+		}
+		stored := StoredPath(r, path)
+		if len(stored) <= model.MaxStoredPathBytes {
+			if err = read(r, stored); model.CodeOf(err) != model.CodeNotFound {
+				return err
+			}
+		}
+		page, err := s.ListFiles(ctx, r, &messages.List{Prefix: path, Limit: 1})
+		switch {
+		case model.ReasonOf(err) == model.ReasonNoRelease:
+		case err != nil:
+			return err
+		case len(page.Files) == 0 || page.Files[0].Path != path:
+			return model.Errorf(model.CodeNotFound, "read", "the release %s has no file %s", r.Name, path)
+		}
+	}
+	return model.Errorf(model.CodeUnavailable, "read", "releases of %s are deleted faster than they can be read; "+
+		"take a lease, and read by its id", path)
+}
+
+// ListFiles returns one page of a release's files. It reads Prefix, Delimiter, After and Limit of req. All paths in the
+// request and in the page are those of users. An empty prefix, or one above the directory, means the directory. If the
+// release is gone, the error has model.ReasonNoRelease: a listing is never short.
+func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messages.List) (*messages.ListReply, error) {
+	return s.list(ctx, &messages.List{
+		Of: messages.List_RELEASE_FILES, ReleaseDirectory: r.Directory, Release: r.Id,
+		Prefix: req.Prefix, Delimiter: req.Delimiter, After: req.After, Limit: req.Limit,
+	})
+}
+
+// AllFiles returns all files of a release in byte order, with the paths of users.
+func (s Service) AllFiles(ctx context.Context, r *messages.Release) (files []*messages.ListedFile, _ error) {
+	for after := ""; ; {
+		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
+		if err != nil {
+			return nil, err
+		}
+		if files, after = append(files, page.Files...), page.Next; after == "" {
+			return files, nil
+		}
+	}
+}
+
+// The kinds of a Change.
+const (
+	Added   = "added"
+	Removed = "removed"
+	Changed = "changed"
+)
+
+// Change is a file in which two releases differ.
+type Change struct {
+	Path      string // relative to the directory
+	Kind      string
+	SizeBytes uint64 // in the second release; of a removed file, in the first
+}
+
+// Difference has the changes from one release to another, by path.
+type Difference struct {
+	From, To *messages.Release
+	Changes  []Change
+}
+
+// Diff compares two releases of a directory by the sizes and checksums of their files.
+func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, err error) {
+	var old, now []*messages.ListedFile
+	if d.From, old, err = s.withFiles(ctx, dir, from); err != nil {
+		return Difference{}, err
+	}
+	if d.To, now, err = s.withFiles(ctx, dir, to); err != nil {
+		return Difference{}, err
+	}
+	note := func(files []*messages.ListedFile, others []*messages.ListedFile, missing, differing string) {
+		for _, f := range files {
+			i, found := slices.BinarySearchFunc(others, f.Path, func(o *messages.ListedFile, path string) int {
+				return strings.Compare(o.Path, path)
+			})
+			kind := missing
+			if found {
+				if kind = differing; others[i].Row.SizeBytes == f.Row.SizeBytes && others[i].Row.Crc32C == f.Row.Crc32C {
+					kind = ""
+				}
+			}
+			if kind != "" {
+				d.Changes = append(d.Changes, Change{f.Path[len(d.To.Directory):], kind, f.Row.SizeBytes})
+			}
+		}
+	}
+	note(now, old, Added, Changed)
+	note(old, now, Removed, "")
+	slices.SortFunc(d.Changes, func(a, b Change) int { return cmp.Compare(a.Path, b.Path) })
+	return d, nil
+}
+
+func (s Service) withFiles(ctx context.Context, dir, ref string) (*messages.Release, []*messages.ListedFile, error) {
+	r, err := s.Get(ctx, dir, ref)
+	if err != nil {
+		return nil, nil, err
+	}
+	files, err := s.AllFiles(ctx, r)
+	return r, files, err
+}
