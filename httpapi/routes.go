@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/fasthttp/router"
@@ -10,6 +11,7 @@ import (
 	"tiercel/httpapi/admin"
 	"tiercel/httpapi/batch"
 	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -139,6 +141,18 @@ func (s *Server) otherRoutes() []declaration {
 	}
 }
 
+// newHubRoutes returns the routes of the Hugging Face protocol, which the OpenAPI document does not describe. They
+// include the methods of writes, so that the hub can reject them in the form that its clients show.
+func (s *Server) newHubRoutes() (routes []*request.Route) {
+	serve := hub.New().Serve
+	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
+		rt := s.newRoute(hub.Prefix, declaration{method, "/{path:*}", request.NeedRead, serve, hub.Expect})
+		rt.AppendError = hub.AppendError
+		routes = append(routes, rt)
+	}
+	return routes
+}
+
 // newRoute makes the route of a declaration. Without needs, only admins of the cluster may call it.
 func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 	if d.needs == (request.Need{}) {
@@ -185,6 +199,9 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		}
 		r.Handle(rt.Method, rt.Pattern, handler)
 	}
+	for _, rt := range s.hubRoutes {
+		r.Handle(rt.Method, rt.Pattern, s.env.Traced(request.PlainPattern(rt.Pattern), s.env.Handler(rt)))
+	}
 	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
 	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
 	return r.Handler
@@ -201,7 +218,7 @@ func (s *Server) stray(serve func(*request.Call) error) *request.Route {
 // routeOf returns the route of a request that waits for 100 Continue. A request without a route is let through to its
 // 404.
 func (s *Server) routeOf(method string, path []byte) *request.Route {
-	for _, rt := range s.routes {
+	for _, rt := range slices.Concat(s.routes, s.hubRoutes) {
 		if rt.Method == method && rt.Matches(path) {
 			return rt
 		}

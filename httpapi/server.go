@@ -29,6 +29,7 @@ type Server struct {
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
 	routes    []*request.Route
+	hubRoutes []*request.Route
 	malformed *meters.Route // requests that never reached a route
 
 	cancel context.CancelFunc // ends the context of every request
@@ -47,6 +48,7 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
+	s.hubRoutes = s.newHubRoutes()
 	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
 	return s
 }

@@ -61,6 +61,18 @@ func sendFile(c *request.Call, tenant, path string) error {
 		"the file was replaced %d times while it was read; try again", MaxResolves)
 }
 
+// Send answers with a file that is never replaced, as the headers ask.
+func Send(c *request.Call, src *Source) error {
+	cond, err := parseReadConditions(&c.Headers)
+	if err == nil {
+		err = sendVersion(c, c.Context(), src, &cond)
+	}
+	if errors.Is(err, ErrVersionGone) {
+		return model.Errorf(model.CodeUnavailable, "get", "the file was deleted while it was read")
+	}
+	return err
+}
+
 // Stat asks for a row and unwraps the answer.
 func Stat(ctx context.Context, gw backend.Gateway, tenant, path string, withVolumes bool) (*messages.StatReply, error) {
 	stat, err := gw.Stat(ctx, tenant, path, withVolumes)

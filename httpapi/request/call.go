@@ -157,7 +157,9 @@ func (c *Call) endProtocol() {
 	}
 	c.reserved.Close()
 	c.reserved = Share{}
-	c.chargeResponse()
+	if err := c.ChargeResponse(); err != nil {
+		c.Route.protocol.Reject(&c.HTTP.Response, string(c.RequestID), err)
+	}
 	c.Route.Metrics.CountXMLError(&c.HTTP.Response)
 }
 
@@ -249,7 +251,11 @@ func (c *Call) fail(err error) {
 			"route", c.Route.Pattern, "code", string(e.Code), "error", err.Error())
 	}
 	c.SetConsistencyHeader(e.Details[model.DetailConsistency] == model.ConsistencyUnchecked)
-	c.Scratch = render.AppendError(c.Scratch[:0], e, c.RequestID)
+	if c.Route.AppendError != nil {
+		c.Scratch = c.Route.AppendError(c, c.Scratch[:0], e)
+	} else {
+		c.Scratch = render.AppendError(c.Scratch[:0], e, c.RequestID)
+	}
 	render.WriteError(&c.HTTP.Response, e, c.Scratch)
 }
 

@@ -34,7 +34,9 @@ type Route struct {
 	Serve           func(*Call) error // answers a request
 	Expect          func(*Call) error // validates a request before 100 Continue; may be nil
 	Metrics         *meters.Route
-	protocol        pipeline.Protocol // nil for the REST API
+	// AppendError appends the body of an error response, and may set headers. nil: the form of the REST API.
+	AppendError func(c *Call, dst []byte, e *model.Error) []byte
+	protocol    pipeline.Protocol // nil for the REST API
 }
 
 // PlainPattern writes {path:*} as {path}, as metrics and the OpenAPI document do.

@@ -18,12 +18,12 @@ func (u *unsentResponse) Close() error {
 	return nil
 }
 
-// chargeResponse counts a large buffered response of another protocol against its caller's memory until it is sent. If
-// there is no room, it replaces the response by overloaded. Otherwise clients that never read could fill the memory.
-func (c *Call) chargeResponse() {
+// ChargeResponse counts a large buffered response against its caller's memory until it is sent. If there is no room, it
+// drops the body and returns overloaded. Otherwise clients that never read could fill the memory.
+func (c *Call) ChargeResponse() error {
 	response := &c.HTTP.Response
 	if response.IsBodyStream() || len(response.Body()) <= freeResponseBytes {
-		return
+		return nil
 	}
 	held := &unsentResponse{c.Share(credit.Shared)}
 	if claim, admitted := c.session.Claim(); !admitted || claim.Class == admission.Anonymous {
@@ -31,8 +31,8 @@ func (c *Call) chargeResponse() {
 	}
 	if err := held.memory.Take(int64(cap(response.Body()))); err != nil {
 		response.ResetBody()
-		c.Route.protocol.Reject(response, string(c.RequestID), err)
-		return
+		return err
 	}
 	c.HTTP.SetUserValue(unsentResponse{}, held)
+	return nil
 }

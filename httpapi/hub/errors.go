@@ -1,0 +1,40 @@
+package hub
+
+import (
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+)
+
+// The values of X-Error-Code, by which a client chooses its exception.
+const (
+	repoNotFound     = "RepoNotFound"
+	revisionNotFound = "RevisionNotFound"
+	entryNotFound    = "EntryNotFound"
+)
+
+// notFound sets X-Error-Code, and returns the error.
+func notFound(c *request.Call, code, format string, args ...any) *model.Error {
+	c.HTTP.Response.Header.Set("X-Error-Code", code)
+	return model.Errorf(model.CodeNotFound, "read hub", format, args...)
+}
+
+// AppendError is the request.Route.AppendError of the endpoint. The message is also in a header, for HEAD.
+func AppendError(c *request.Call, dst []byte, e *model.Error) []byte {
+	message := e.Message
+	if e.Code == model.CodeUnauthenticated {
+		message += "; for Hugging Face libraries, set HF_TOKEN to a Tiercel token"
+	}
+	message = headerText(message)
+	c.HTTP.Response.Header.Set("X-Error-Message", message)
+	return append(render.AppendJSONString(append(dst, `{"error":`...), message), "}\n"...)
+}
+
+// headerText escapes all but printable ASCII.
+func headerText(text string) string {
+	quoted := strconv.QuoteToASCII(text)
+	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+}

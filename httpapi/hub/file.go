@@ -1,0 +1,95 @@
+package hub
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// objectID returns 40 hex digits that name the content of a file, in every release and in linked clusters. Clients keep
+// one copy for each id. The path is part of it, so the checksum only has to tell the versions of one file apart.
+func objectID(path string, row *messages.FileRow) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %08x %s", row.GetSizeBytes(), row.GetCrc32C(), path))
+	return hex.EncodeToString(sum[:20])
+}
+
+// sendFile answers GET and HEAD of a file.
+func (c call) sendFile(r *messages.Release) error {
+	path := r.Directory + c.path
+	row, err := c.findFile(r, c.path)
+	if err != nil {
+		return err
+	}
+	if row == nil {
+		return c.noEntry(r)
+	}
+	h := &c.HTTP.Response.Header
+	if c.HTTP.IsHead() && c.revision != r.Id {
+		// A client stores the body of its next GET under this ETag, so that GET must name the release by its id.
+		h.Set("Location", c.filesURL()+r.Id+"/"+escape(c.path))
+		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
+		return nil
+	}
+	etag := `"` + objectID(c.path, row) + `"`
+	c.translateConditions(etag)
+	source := &files.Source{Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row}
+	if err := files.Send(c.Call, source); err != nil {
+		return err
+	}
+	h.Set("ETag", etag)
+	h.Set("Cache-Control", "no-store")
+	h.Del("Content-Encoding") // a client must save the stored bytes
+	return nil
+}
+
+// translateConditions restates the conditions that name etag, which package files does not know.
+func (c call) translateConditions(etag string) {
+	if string(c.Headers.IfMatch) == etag {
+		c.Headers.IfMatch = []byte("*")
+	}
+	if string(c.Headers.IfNoneMatch) == etag {
+		c.Headers.IfNoneMatch = []byte("*")
+	}
+	if string(c.Headers.IfRange) == etag {
+		c.Headers.IfRange = nil
+	}
+}
+
+// findFile returns the row of a file of a release, or nil if the release has no such file. Clients remember that for
+// good, so it is never the result for a release that has been deleted.
+func (c call) findFile(r *messages.Release, relative string) (*messages.FileRow, error) {
+	path := r.Directory + relative
+	stored := releases.StoredPath(r, path)
+	if relative == "" || len(stored) > model.MaxStoredPathBytes {
+		return nil, nil
+	}
+	stat, err := files.Stat(c.Context(), c.Env.Gateway, c.Tenant(), stored, false)
+	if model.CodeOf(err) != model.CodeNotFound {
+		return stat.GetRow(), err
+	}
+	first, err := c.firstFile(r, path)
+	if first.GetPath() == path { // the catalog that answered was behind
+		return nil, model.Errorf(model.CodeUnavailable, "read hub", "the release is changing; try again")
+	}
+	return nil, err
+}
+
+// firstFile returns the first file of a release whose path begins with prefix, or nil.
+func (c call) firstFile(r *messages.Release, prefix string) (*messages.ListedFile, error) {
+	page, err := c.releases.ListFiles(c.Context(), r, &messages.List{Prefix: prefix, Limit: 1})
+	if len(page.GetFiles()) == 0 {
+		return nil, err
+	}
+	return page.Files[0], nil
+}
+
+func (c call) noEntry(r *messages.Release) error {
+	return notFound(c.Call, entryNotFound, "the release %s of %s has no %q", r.Name, r.Directory, c.path)
+}

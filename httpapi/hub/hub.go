@@ -1,0 +1,76 @@
+package hub
+
+import (
+	"tiercel/cluster/model"
+	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// Hub is the endpoint of one node. It is safe for concurrent use.
+type Hub struct{ leases *leases }
+
+// New returns an endpoint that holds no leases yet.
+func New() *Hub { return &Hub{leases: newLeases()} }
+
+// Serve answers a request below Prefix, which request.NeedRead has authorized.
+func (h *Hub) Serve(rc *request.Call) error {
+	t, err := readTarget(rc)
+	if err != nil {
+		return err
+	}
+	c := call{Call: rc, target: t, releases: releases.Service{Store: rc.Env.Gateway, Tenant: rc.Tenant()}}
+	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
+	if t.verb == "refs" {
+		return c.sendRefs()
+	}
+	r, err := h.resolve(c)
+	if err != nil {
+		return err
+	}
+	if err = c.send(r); isGone(err) { // only if the release has no lease
+		return notFound(rc, revisionNotFound, "the release %s of %s has been deleted", r.Name, r.Directory)
+	}
+	return err
+}
+
+// send answers with what the request's verb asks of a release.
+func (c call) send(r *messages.Release) error {
+	switch c.verb {
+	case "resolve":
+		return c.sendFile(r)
+	case "tree":
+		return c.sendTree(r)
+	case "paths-info":
+		return c.sendPathsInfo(r)
+	case "commits":
+		return c.sendCommits(r)
+	default:
+		return c.sendInfo(r)
+	}
+}
+
+// answer sends v as JSON. The description of a large release has megabytes.
+func (c call) answer(v any) error {
+	if err := c.AnswerValue(v); err != nil {
+		return err
+	}
+	return c.ChargeResponse()
+}
+
+// Expect rejects a write before its body is sent.
+func Expect(c *request.Call) error {
+	_, err := readTarget(c)
+	return err
+}
+
+// readTarget returns what a request reads. It rejects all writes.
+func readTarget(c *request.Call) (target, error) {
+	t, err := parseTarget(string(c.Path))
+	if c.HTTP.IsGet() || c.HTTP.IsHead() || c.HTTP.IsPost() && t.verb == "paths-info" {
+		return t, err
+	}
+	c.HTTP.Response.Header.Set("Allow", "GET, HEAD")
+	return t, model.Errorf(model.CodeMethodNotAllowed, "route request",
+		"%s is read-only; publish with: tiercel put DIR /models/ORG/NAME --release NAME", Prefix)
+}

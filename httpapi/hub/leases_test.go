@@ -1,0 +1,54 @@
+package hub
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// leaseLog records the leases that reach the log.
+type leaseLog struct {
+	releases.Store
+	entries []uint64
+	err     error
+}
+
+func (s *leaseLog) ChangeRelease(_ context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	s.entries = append(s.entries, m.Lease)
+	return &messages.CommandResult{Id: m.Lease}, s.err
+}
+
+func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
+	now, log, l := time.Unix(1e9, 0), new(leaseLog), newLeases()
+	l.now = func() time.Time { return now }
+	hold := func(tenant string) error {
+		return l.hold(t.Context(), releases.Service{Store: log, Tenant: tenant}, &messages.Release{Id: "1"})
+	}
+	for range 10 { // minutes
+		var requests sync.WaitGroup
+		for range 8 {
+			requests.Go(func() { assert.NoError(t, hold("a")) })
+		}
+		requests.Wait()
+		now = now.Add(time.Minute)
+	}
+	id := log.entries[0]
+	assert.Equal(t, []uint64{id, id, id, id}, log.entries)
+
+	log.entries, log.err = nil, model.Errorf(model.CodeOverloaded, "lease", "too many")
+	assert.NoError(t, hold("b"), "a read does not depend on the lease")
+	assert.NoError(t, hold("b"))
+	assert.Len(t, log.entries, 1, "each tenant has its own lease, and a failure is not retried at once")
+
+	now = now.Add(retryInterval)
+	log.err = model.Errorf(model.CodeNotFound, "lease", "gone").With(model.DetailReason, model.ReasonNoRelease)
+	assert.True(t, isGone(hold("b")))
+	assert.True(t, isGone(hold("b")))
+}

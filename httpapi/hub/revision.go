@@ -1,0 +1,107 @@
+package hub
+
+import (
+	"cmp"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// maxResolves limits how often a request starts again because the release that it had resolved was deleted.
+const maxResolves = 8
+
+// call is a request for one repository.
+type call struct {
+	*request.Call
+	target
+	releases releases.Service
+}
+
+// resolve returns the release that the request's revision means, and keeps it readable for the client's next requests.
+func (h *Hub) resolve(c call) (*messages.Release, error) {
+	ref := strings.TrimPrefix(strings.TrimPrefix(c.revision, "refs/heads/"), "refs/tags/")
+	if ref == mainRevision {
+		ref = model.LatestRelease
+	}
+	ofLoad, begins := loadOf(c.Call, c.target)
+	r, err := h.leasedRelease(c, cmp.Or(ofLoad, ref))
+	switch {
+	case isGone(err) && ofLoad != "":
+		endLoad(c.Call, c.target)
+		return nil, notFound(c.Call, revisionNotFound,
+			"the release of %s with which this load began has been deleted; load it again", c.directory())
+	case isGone(err):
+		return nil, c.explainMissing(ref)
+	case err != nil:
+		return nil, err
+	}
+	if begins {
+		beginLoad(c.Call, c.target, r.Id)
+	}
+	c.HTTP.Response.Header.Set("X-Repo-Commit", r.Id)
+	c.HTTP.Response.Header.Set("X-Storage-Release", r.Name)
+	return r, nil
+}
+
+// leasedRelease returns a release that has a lease. No release has a malformed ref.
+func (h *Hub) leasedRelease(c call, ref string) (r *messages.Release, err error) {
+	if model.CheckReleaseRef(ref) != nil {
+		return nil, model.Errorf(model.CodeNotFound, "resolve", "there is no such release").
+			With(model.DetailReason, model.ReasonNoRelease)
+	}
+	for range maxResolves {
+		if r, err = c.releases.Get(c.Context(), c.directory(), ref); err != nil {
+			return nil, err
+		}
+		if err = h.leases.hold(c.Context(), c.releases, r); !isGone(err) {
+			return r, err
+		}
+	}
+	return nil, model.Errorf(model.CodeUnavailable, "resolve",
+		"releases of %s are deleted faster than they can be read; try again", c.directory())
+}
+
+// explainMissing returns the error for a ref that the repository does not have.
+func (c call) explainMissing(ref string) error {
+	all, err := c.allReleases()
+	if err != nil {
+		return err
+	}
+	dir := strings.TrimSuffix(c.directory(), "/")
+	if ref != model.LatestRelease {
+		return notFound(c.Call, revisionNotFound, "%s has no release %q; list them with: tiercel release ls %s",
+			dir, parse.Clip(ref), dir)
+	}
+	return c.advise("%s has no current release; choose one with: tiercel release activate %s %s", dir, dir, all[0].Name)
+}
+
+// allReleases returns the releases of the repository, newest first, or an error if there are none.
+func (c call) allReleases() ([]*messages.Release, error) {
+	all, err := c.releases.List(c.Context(), c.directory())
+	if err != nil || len(all) > 0 {
+		return all, err
+	}
+	page, err := parse.ListVisible(c.Context(), c.Env.Gateway,
+		&messages.List{Tenant: c.Tenant(), Prefix: c.directory(), Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	dir := strings.TrimSuffix(c.directory(), "/")
+	if len(page.Files) == 0 {
+		return nil, notFound(c.Call, repoNotFound,
+			"the tenant %q has no directory %s; create it with: tiercel put DIR %s --release NAME", c.Tenant(), dir, dir)
+	}
+	return nil, c.advise("%s has files but no release; make one with: tiercel release publish %s NAME", dir, dir)
+}
+
+// advise returns revisionNotFound, and makes the client log the message once: transformers and datasets replace the
+// message of the exception with their own.
+func (c call) advise(format string, args ...any) error {
+	err := notFound(c.Call, revisionNotFound, format, args...)
+	c.HTTP.Response.Header.Set("X-HF-Warning", c.filesURL()+"; "+headerText(err.Message))
+	return err
+}

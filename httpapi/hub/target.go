@@ -1,0 +1,104 @@
+package hub
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+)
+
+// Prefix is where the endpoint begins.
+const Prefix = "/hub"
+
+// mainRevision stands for the current release.
+const mainRevision = "main"
+
+// target is what the path of a request names:
+//
+//	/hub[/datasets]/REPO/resolve/REVISION/PATH
+//	/hub/api/(models|datasets)/REPO[/VERB[/REVISION[/PATH]]]
+//
+// REPO is "name" or "org/name".
+type target struct {
+	kind     string // "models" or "datasets"
+	repo     string
+	verb     string
+	revision string
+	path     string // relative to the repository; empty for its root
+}
+
+// apiVerbs are the segments that may follow a repository below /hub/api.
+var apiVerbs = []string{"revision", "tree", "paths-info", "refs", "commits", "auth-check"}
+
+// parseTarget reads a path as it is on the wire. A revision may hold an escaped slash, so the path is split first.
+func parseTarget(raw string) (t target, err error) {
+	unknown := model.Errorf(model.CodeNotFound, "route request",
+		"%q is not served: this endpoint only reads the files of models and datasets", parse.Clip(raw))
+	rest, isAPI := strings.CutPrefix(strings.TrimPrefix(raw, Prefix), "/api/")
+	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
+	verbs := []string{"resolve"}
+	t.kind, t.verb, t.revision = "models", "revision", mainRevision
+	if isAPI {
+		verbs = apiVerbs
+	}
+	if segments[0] == "datasets" || isAPI && segments[0] == "models" {
+		t.kind, segments = segments[0], segments[1:]
+	} else if isAPI {
+		return t, unknown
+	}
+	var n int // segments of the repository
+	switch {
+	case len(segments) > 2 && slices.Contains(verbs, segments[2]):
+		n = 2
+	case len(segments) > 1 && slices.Contains(verbs, segments[1]):
+		n = 1
+	case isAPI && (len(segments) == 1 || len(segments) == 2):
+		n = len(segments)
+	default:
+		return t, unknown
+	}
+	if t.repo, err = decode(segments[:n]); err != nil {
+		return t, err
+	}
+	if len(segments) > n {
+		t.verb = segments[n]
+	}
+	if len(segments) > n+1 {
+		if t.revision, err = decode(segments[n+1 : n+2]); err != nil {
+			return t, err
+		}
+	}
+	if len(segments) > n+2 && (len(segments) > n+3 || segments[n+2] != "") {
+		t.path, err = decode(segments[n+2:])
+	}
+	return t, err
+}
+
+// decode returns the relative path that segments spell, without a last slash. It rejects "..", also in escaped form.
+func decode(segments []string) (string, error) {
+	path, err := parse.DecodePath([]byte("/"+strings.Join(segments, "/")), func(path string) error {
+		return model.CheckPath(strings.TrimSuffix(path, "/"))
+	})
+	return strings.Trim(path, "/"), err
+}
+
+// directory returns the directory of the repository.
+func (t target) directory() string { return "/" + t.kind + "/" + t.repo + "/" }
+
+// filesURL and apiURL return the paths below which the files and the descriptions of the repository are served.
+func (t target) filesURL() string {
+	return escape(Prefix + strings.TrimPrefix(t.directory(), "/models") + "resolve/")
+}
+
+func (t target) apiURL() string { return escape(Prefix + "/api" + t.directory()) }
+
+// escape writes a path for a URL or a cookie.
+func escape(path string) string {
+	segments := strings.Split(path, "/")
+	for i, s := range segments {
+		segments[i] = url.PathEscape(s)
+	}
+	return strings.Join(segments, "/")
+}

@@ -1,0 +1,48 @@
+package hub
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/model"
+)
+
+func TestTarget_NamesRepositoryRevisionAndPath(t *testing.T) {
+	for raw, want := range map[string]target{
+		"/hub/o/n/resolve/main/a/b%20c":          {"models", "o/n", "resolve", "main", "a/b c"},
+		"/hub/n/resolve/v1/a":                    {"models", "n", "resolve", "v1", "a"},
+		"/hub/o/resolve/resolve/v1/a":            {"models", "o/resolve", "resolve", "v1", "a"},
+		"/hub/models/n/resolve/v1/a":             {"models", "models/n", "resolve", "v1", "a"},
+		"/hub/datasets/o/n/resolve/v1/a":         {"datasets", "o/n", "resolve", "v1", "a"},
+		"/hub/api/models/n":                      {"models", "n", "revision", "main", ""},
+		"/hub/api/models/o/n":                    {"models", "o/n", "revision", "main", ""},
+		"/hub/api/models/n/refs":                 {"models", "n", "refs", "main", ""},
+		"/hub/api/models/o/n/revision/refs%2Fpr": {"models", "o/n", "revision", "refs/pr", ""},
+		"/hub/api/datasets/o/n/tree/v1/":         {"datasets", "o/n", "tree", "v1", ""},
+		"/hub/api/datasets/n/tree/v1/a%2Fb/":     {"datasets", "n", "tree", "v1", "a/b"},
+	} {
+		got, err := parseTarget(raw)
+		assert.NoError(t, err, raw)
+		assert.Equal(t, want, got, raw)
+	}
+}
+
+func TestTarget_NeverLeavesItsRepository(t *testing.T) {
+	for raw, want := range map[string]model.Code{
+		"/hub/../n/resolve/main/a":         model.CodeInvalidArgument,
+		"/hub/%2e%2e%2f.s3/resolve/main/a": model.CodeInvalidArgument,
+		"/hub/o/n/resolve/main/../a":       model.CodeInvalidArgument,
+		"/hub/o/n/resolve/main/%2e%2e%2Fa": model.CodeInvalidArgument,
+		"/hub/o/n/resolve/main/a%0d%0ab":   model.CodeInvalidArgument,
+		"/hub/api/models/":                 model.CodeInvalidArgument,
+		"/hub/":                            model.CodeNotFound,
+		"/hub/api/models":                  model.CodeNotFound,
+		"/hub/api/spaces/o/n":              model.CodeNotFound,
+		// If this succeeded, transformers would send the token to a service that converts weights.
+		"/hub/api/models/o/n/discussions": model.CodeNotFound,
+	} {
+		_, err := parseTarget(raw)
+		assert.Equal(t, want, model.CodeOf(err), raw)
+	}
+}

@@ -1,0 +1,121 @@
+package hub
+
+import (
+	"net/url"
+	"strings"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
+	"tiercel/messages"
+)
+
+// maxPaths limits the paths of one paths-info request.
+const maxPaths = 1000
+
+// entry is a file or a directory. Its path is relative to the repository.
+type entry struct {
+	Type string `json:"type"`
+	Path string `json:"path"`
+	Size uint64 `json:"size"`
+	OID  string `json:"oid"`
+}
+
+func fileEntry(path string, row *messages.FileRow) entry {
+	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: objectID(path, row)}
+}
+
+func directoryEntry(r *messages.Release, path string) entry {
+	return entry{Type: "directory", Path: path, OID: objectID(r.Id+"/"+path, nil)}
+}
+
+// sendTree answers with one page of a directory. The link to the next page names the release by its id.
+func (c call) sendTree(r *messages.Release) error {
+	query := c.HTTP.QueryArgs()
+	recursive := strings.EqualFold(string(query.Peek("recursive")), "true") || query.GetBool("recursive")
+	req := &messages.List{Prefix: model.AsDirectory(r.Directory + c.path), Delimiter: "/", Limit: model.MaxListLimit}
+	if recursive {
+		req.Delimiter = ""
+	}
+	if cursor := string(query.Peek("cursor")); cursor != "" {
+		var err error
+		if req.After, err = parse.DecodeCursor(cursor, r.Id, req.Prefix, req.Delimiter); err != nil {
+			return err
+		}
+	}
+	page, err := c.releases.ListFiles(c.Context(), r, req)
+	if err != nil {
+		return err
+	}
+	entries := pageEntries(r, req, page)
+	if len(entries) == 0 && req.After == "" {
+		return c.noEntry(r)
+	}
+	if page.Next != "" {
+		next := url.Values{"cursor": {parse.EncodeCursor(r.Id, req.Prefix, req.Delimiter, page.Next)}}
+		if recursive {
+			next.Set("recursive", "true")
+		}
+		link := c.origin() + c.apiURL() + "tree/" + r.Id + "/" + escape(c.path) + "?" + next.Encode()
+		c.HTTP.Response.Header.Set("Link", "<"+link+`>; rel="next"`)
+	}
+	return c.answer(entries)
+}
+
+// pageEntries returns the entries of a page. In a recursive listing, each directory precedes its first file.
+func pageEntries(r *messages.Release, req *messages.List, page *messages.ListReply) []entry {
+	entries, previous := []entry{}, req.After
+	for _, f := range page.Files {
+		for i := len(req.Prefix); i < len(f.Path); i++ {
+			if f.Path[i] == '/' && !strings.HasPrefix(previous, f.Path[:i+1]) {
+				entries = append(entries, directoryEntry(r, f.Path[len(r.Directory):i]))
+			}
+		}
+		entries, previous = append(entries, fileEntry(f.Path[len(r.Directory):], f.Row)), f.Path
+	}
+	for _, prefix := range page.Prefixes {
+		entries = append(entries, directoryEntry(r, prefix[len(r.Directory):len(prefix)-1]))
+	}
+	return entries
+}
+
+// origin returns the scheme and host by which the client reached the node. Clients need an absolute link.
+func (c call) origin() string {
+	if c.Env.Config.TLS != nil || string(c.HTTP.Request.Header.Peek("X-Forwarded-Proto")) == "https" {
+		return "https://" + string(c.HTTP.Host())
+	}
+	return "http://" + string(c.HTTP.Host())
+}
+
+// sendPathsInfo answers with the entries of the paths in a form. It leaves out those that do not exist.
+func (c call) sendPathsInfo(r *messages.Release) error {
+	body, err := c.ReadJSON() // applies the limits of a small body
+	if err != nil {
+		return err
+	}
+	form, err := url.ParseQuery(string(body))
+	if err != nil || len(form["paths"]) == 0 || len(form["paths"]) > maxPaths {
+		return model.Errorf(model.CodeInvalidArgument, "read paths",
+			"the body must be a form with 1 to %d fields paths=PATH", maxPaths)
+	}
+	entries := []entry{}
+	for _, path := range form["paths"] {
+		if path = strings.Trim(path, "/"); model.CheckPath(r.Directory+path) != nil {
+			continue
+		}
+		file, err := c.firstFile(r, r.Directory+path)
+		if err != nil {
+			return err
+		}
+		if file.GetPath() == r.Directory+path {
+			entries = append(entries, fileEntry(path, file.Row))
+			continue
+		}
+		if file, err = c.firstFile(r, r.Directory+path+"/"); err != nil {
+			return err
+		}
+		if file != nil {
+			entries = append(entries, directoryEntry(r, path))
+		}
+	}
+	return c.answer(entries)
+}
