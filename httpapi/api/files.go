@@ -16,6 +16,9 @@ type Listing struct {
 	Files      []File   `json:"files"`
 	Prefixes   []string `json:"prefixes"`
 	NextCursor string   `json:"next_cursor"` // asks for the next page; empty at the end
+	// The name and the id of the release that is listed, if any.
+	Release   string `json:"release,omitempty"`
+	ReleaseID string `json:"release_id,omitempty"`
 }
 
 // Receipt says which version of a file was stored, and how far its copies have come.
@@ -52,11 +55,13 @@ type Replica struct {
 	InSync   bool   `json:"in_sync"` // complete
 }
 
-// Relocation asks for a file to be moved or copied.
+// Relocation asks for a file to be moved or copied. A move renames a directory if From and To end in "/".
 type Relocation struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
 	Overwrite bool   `json:"overwrite"` // replace the file at To; otherwise that is a conflict
+	// FromRelease makes a copy read From in this release: a name, an id or LatestRelease.
+	FromRelease string `json:"from_release,omitempty"`
 }
 
 // Moved is a file after a move.

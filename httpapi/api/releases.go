@@ -1,0 +1,99 @@
+package api
+
+// LatestRelease stands for the current release of a directory wherever a release is read.
+const LatestRelease = "latest"
+
+// The headers that name the release from which a response was read.
+const (
+	HeaderRelease   = "X-Storage-Release"
+	HeaderReleaseID = "X-Storage-Release-Id"
+)
+
+// Release is a named, immutable state of a directory.
+type Release struct {
+	Directory string     `json:"directory"` // ends in "/"
+	Name      string     `json:"name"`
+	ID        string     `json:"id"` // 40 hex digits, derived from directory, name and digest
+	CreatedAt *Timestamp `json:"created_at"`
+	Files     int64      `json:"files"`
+	SizeBytes int64      `json:"size_bytes"`
+	Digest    string     `json:"digest"`  // "sha256:…" over the relative paths, sizes and checksums of the files
+	Current   bool       `json:"current"` // it was published or activated last
+	Keep      bool       `json:"keep"`    // lifecycle rules do not delete it
+}
+
+// ReleaseList has the releases of one directory, newest first.
+type ReleaseList struct {
+	Releases []Release `json:"releases"`
+}
+
+// PublishRequest asks for a new release.
+type PublishRequest struct {
+	Directory   string `json:"directory"`
+	Name        string `json:"name"`
+	From        string `json:"from,omitempty"`         // the staging directory; empty: the content of Directory
+	ExpectFiles *int64 `json:"expect_files,omitempty"` // the number of files that the release must have
+	// IfCurrent is the name of the release that must be current. An empty name requires that none is.
+	IfCurrent *string `json:"if_current,omitempty"`
+	Keep      bool    `json:"keep,omitempty"`
+}
+
+// ActivateRequest asks for an existing release to become the current one.
+type ActivateRequest struct {
+	Directory string  `json:"directory"`
+	Name      string  `json:"name"`
+	IfCurrent *string `json:"if_current,omitempty"` // as in PublishRequest
+}
+
+// KeepRequest sets or clears the mark that exempts a release from lifecycle rules.
+type KeepRequest struct {
+	Directory string `json:"directory"`
+	Name      string `json:"name"`
+	Keep      bool   `json:"keep"`
+}
+
+// ReleaseDiff lists the files that differ between two releases, ordered by path.
+type ReleaseDiff struct {
+	From    string          `json:"from"`
+	To      string          `json:"to"`
+	Changes []ReleaseChange `json:"changes"`
+}
+
+// ReleaseChange is one file of a ReleaseDiff.
+type ReleaseChange struct {
+	Path      string `json:"path"`       // relative to the directory
+	Change    string `json:"change"`     // added, removed or changed
+	SizeBytes int64  `json:"size_bytes"` // in To; for a removed file, in From
+}
+
+// StagingRequest asks for a managed staging directory for the next release of Directory.
+type StagingRequest struct {
+	Directory string `json:"directory"`
+}
+
+// Staging is a managed staging directory. It expires as a whole when it is idle.
+type Staging struct {
+	Path string `json:"path"` // ends in "/"
+}
+
+// LeaseRequest takes or renews a lease, which keeps a release readable by its id after it is deleted.
+type LeaseRequest struct {
+	Directory string `json:"directory"`
+	Name      string `json:"name"`              // a name, LatestRelease, or an id
+	Lease     string `json:"lease,omitempty"`   // the lease to renew
+	Seconds   uint64 `json:"seconds,omitempty"` // 0: the default
+}
+
+// Lease keeps Release readable for Seconds.
+type Lease struct {
+	Lease   string  `json:"lease"`
+	Seconds uint64  `json:"seconds"`
+	Release Release `json:"release"`
+}
+
+// MovedDirectory is the result of renaming a directory.
+type MovedDirectory struct {
+	From  string `json:"from"`
+	To    string `json:"to"`
+	Files int64  `json:"files"`
+}
