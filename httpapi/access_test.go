@@ -50,6 +50,12 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/tiers/{id}/config": "rwaRWA",
 	"GET /api/v1/storage/quotas":            "rwaRWA",
 
+	"GET /api/v1/storage/releases": "rwaRWA", "GET /api/v1/storage/releases/diff": "rwaRWA",
+	"POST /api/v1/storage/releases": "waWA", "DELETE /api/v1/storage/releases": "waWA",
+	"POST /api/v1/storage/releases/activate": "waWA", "POST /api/v1/storage/releases/keep": "waWA",
+	"POST /api/v1/storage/releases/staging": "waWA", "DELETE /api/v1/storage/releases/staging": "waWA",
+	"POST /api/v1/storage/releases/leases": "rwaRWA", "DELETE /api/v1/storage/releases/leases": "rwaRWA",
+
 	"GET /api/v1/storage/cluster/actors": "RWA",
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
 	"GET /api/v1/storage/whoami": "rwaRWA",

@@ -32,14 +32,14 @@ type declaration struct {
 func storageRoutes() []declaration {
 	json := (*request.Call).ExpectJSON
 	return append([]declaration{
-		{"GET", "/files?prefix&delimiter&limit&cursor", request.NeedRead, files.List, nil},
+		{"GET", "/files?prefix&delimiter&limit&cursor&release", request.NeedRead, files.List, nil},
 		{"PUT", "/files/{path:*}?*", request.NeedWrite, files.Put, files.ExpectPut},
 		{"GET", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
 		{"HEAD", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
 		{"DELETE", "/files/{path:*}?version&bypass_governance", request.NeedWrite, files.Delete, nil},
 		{"POST", "/move", request.NeedWrite, files.Move, json},
 		// POST for its form; it changes nothing
-		{"POST", "/download?path&version", request.NeedForm, files.Download, nil},
+		{"POST", "/download?path&version&release", request.NeedForm, files.Download, nil},
 		{"POST", "/copy", request.NeedWrite, files.Copy, json},
 		{"POST", "/retier", request.NeedWrite, files.Retier, json},
 		{"GET", "/versions?path&prefix&delimiter&at&limit&cursor", request.NeedRead, files.ListVersions, nil},
@@ -47,6 +47,16 @@ func storageRoutes() []declaration {
 		{"GET", "/versioning", request.NeedRead, files.ListVersioning, nil},
 		{"PUT", "/versioning", request.NeedWrite, files.ChangeVersioning, json},
 		{"PUT", "/lock?bypass_governance", request.NeedWrite, files.ChangeLock, json},
+		{"GET", "/releases?directory", request.NeedRead, files.ListReleases, nil},
+		{"POST", "/releases", request.NeedWrite, files.Publish, json},
+		{"DELETE", "/releases?directory&name", request.NeedWrite, files.DeleteRelease, nil},
+		{"POST", "/releases/activate", request.NeedWrite, files.Activate, json},
+		{"POST", "/releases/keep", request.NeedWrite, files.KeepRelease, json},
+		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
+		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},
+		{"DELETE", "/releases/staging?path", request.NeedWrite, files.Discard, nil},
+		{"POST", "/releases/leases", request.NeedRead, files.Lease, json}, // a lease is part of a download
+		{"DELETE", "/releases/leases?directory&id&lease", request.NeedRead, files.EndLease, nil},
 		{"GET", "/lifecycle?prefix", request.NeedRead, files.ListLifecycle, nil},
 		{"PUT", "/lifecycle?dry_run", request.NeedWrite, files.SetLifecycle, json},
 		{"DELETE", "/lifecycle?prefix&dry_run", request.NeedWrite, files.RemoveLifecycle, json},

@@ -39,6 +39,8 @@ var (
 		api.Upload{}, api.UploadPart{}, api.UploadList{}, api.FileDetails{}, api.FileDetailsList{},
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},
+		api.Release{}, api.ReleaseList{}, api.ReleaseDiff{}, api.ReleaseChange{}, api.Staging{}, api.Lease{},
+		api.MovedDirectory{},
 	}
 	requests = []any{
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{},
@@ -46,6 +48,7 @@ var (
 		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{},
 		api.LockChange{},
 		api.LinkChange{},
+		api.PublishRequest{}, api.ActivateRequest{}, api.KeepRequest{}, api.StagingRequest{}, api.LeaseRequest{},
 		api.UploadCompletion{}, api.BatchRange{}, api.BatchStat{},
 		api.Config{}, // the schema is that of the change, too, in which every setting may be left out
 	}

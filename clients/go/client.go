@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
 )
 
 const (
@@ -61,6 +62,12 @@ const DefaultTimeout = time.Minute
 
 // Client is safe for concurrent use.
 type Client struct {
+	*core
+	release string // see InRelease
+}
+
+// core is the state that a Client shares with those that InRelease derives from it.
+type core struct {
 	servers   *servers
 	life      context.Context // ends with Close
 	end       context.CancelFunc
@@ -129,7 +136,7 @@ func New(o Options) (*Client, error) {
 		transport.TLSClientConfig.Certificates = []tls.Certificate{*o.Certificate}
 	}
 	life, end := context.WithCancel(context.Background())
-	return &Client{
+	return &Client{core: &core{
 		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
 		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words,
 		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
@@ -138,7 +145,7 @@ func New(o Options) (*Client, error) {
 			// The API never redirects; following one would send data somewhere else.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
-	}, nil
+	}}, nil
 }
 
 // positive returns an option if it is above zero, and otherwise its default.
@@ -217,6 +224,9 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	u := *k.server
 	u.Path, u.RawPath = basePath+k.path, basePath+escapePath(k.path)
 	u.RawQuery = k.query.Encode()
+	if c.readsRelease(k) {
+		u.RawQuery = strings.TrimPrefix(u.RawQuery+"&release="+url.QueryEscape(c.release), "&")
+	}
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.Store(true)
@@ -263,6 +273,10 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()
 		return nil, c.answerError(k, resp)
+	}
+	if c.readsRelease(k) && resp.Header.Get(api.HeaderReleaseID) == "" { // an older server sends the plain file
+		_ = resp.Body.Close()
+		return nil, model.Errorf(model.CodeInvalidArgument, k.op, "%s does not support releases; upgrade it", k.server)
 	}
 	return resp, nil
 }

@@ -114,6 +114,15 @@ func (c *Client) Copy(ctx context.Context, from, to string, size int64, overwrit
 	return c.transferOnServer(ctx, timeout, "cp", "/copy", from, to, overwrite)
 }
 
+// MoveDirectory renames a directory atomically; both paths end in "/". It returns conflict if to has files, unless
+// overwrite is set, and if from has releases.
+func (c *Client) MoveDirectory(ctx context.Context, from, to string, overwrite bool) (api.MovedDirectory, error) {
+	return doJSON[api.MovedDirectory](ctx, c, order{
+		op: "mv " + from, method: http.MethodPost, path: "/move",
+		body: api.Relocation{From: from, To: to, Overwrite: overwrite},
+	})
+}
+
 func (c *Client) transferOnServer(
 	ctx context.Context, timeout time.Duration, action, route, from, to string, overwrite bool,
 ) error {
@@ -124,7 +133,8 @@ func (c *Client) transferOnServer(
 		return err
 	}
 	k := &call{op: action + " " + from, method: http.MethodPost, path: route}
-	if err := k.carryJSON(api.Relocation{From: from, To: to, Overwrite: overwrite}); err != nil {
+	body := api.Relocation{From: from, To: to, Overwrite: overwrite, FromRelease: c.release}
+	if err := k.carryJSON(body); err != nil {
 		return err
 	}
 	return c.within(ctx, timeout, k, false, nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -46,6 +47,7 @@ type Gateway interface {
 	// Ask sends an operator's request (messages.OperatorRequest) to the master and returns its reply,
 	// or the error in it.
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
+	releases.Store
 	losses
 	versioned
 	lifecycles

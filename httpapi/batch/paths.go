@@ -60,7 +60,7 @@ func decodeListedPath(d parse.Decoder) (string, error) {
 	if !ok {
 		return "", cmp.Or(err, parse.BadJSON("it must be a JSON string"))
 	}
-	if err := model.CheckStoredPath(path); err != nil {
+	if err := cmp.Or(model.CheckStoredPath(path), parse.CheckReadable(path)); err != nil {
 		return "", parse.BadJSON("%q: %s", parse.Clip(path), parse.MessageOf(err))
 	}
 	return path, nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -14,13 +15,15 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 	"tiercel/internal/credit"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
 // Stat answers POST /batch/stat. Clients leave out writes because of its answer, so it never answers without a
 // master.
 func Stat(c *request.Call) error {
-	if _, err := parse.StrictQuery(c.Query); err != nil {
+	params, err := parse.StrictQuery(c.Query, "release")
+	if err != nil {
 		return err
 	}
 	held := c.Share(credit.Small)
@@ -32,21 +35,55 @@ func Stat(c *request.Call) error {
 	if len(paths) > model.MaxListLimit || ranges != nil {
 		return parse.BadJSON("the body must be {\"paths\":[…]} with at most %d paths", model.MaxListLimit)
 	}
+	var found []api.FileDetails
+	if ref, given := params["release"]; given {
+		found, err = statReleased(c, paths, ref)
+	} else {
+		found, err = statAll(c, paths, func(path string) string { return path })
+	}
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(api.FileDetailsList{Files: found})
+}
+
+// statAll describes those of paths that exist. stored returns the path of a file's row.
+func statAll(c *request.Call, paths []string, stored func(string) string) ([]api.FileDetails, error) {
 	lookups, ctx := errgroup.WithContext(c.Context())
 	lookups.SetLimit(statAhead)
 	tenant := c.Tenant()
-	files := make([]api.FileDetails, len(paths))
+	found := make([]api.FileDetails, len(paths))
 	for i, path := range paths {
 		lookups.Go(func() (err error) {
-			files[i], err = detailsOf(ctx, c.Env.Gateway, tenant, path)
+			if found[i], err = detailsOf(ctx, c.Env.Gateway, tenant, stored(path)); found[i].Path != "" {
+				found[i].Path = path
+			}
 			return err
 		})
 	}
-	if err := lookups.Wait(); err != nil {
-		return err
+	err := lookups.Wait()
+	return slices.DeleteFunc(found, func(f api.FileDetails) bool { return f.Path == "" }), err
+}
+
+// statReleased is statAll in the release of the first path.
+func statReleased(c *request.Call, paths []string, ref string) ([]api.FileDetails, error) {
+	ctx, service := c.Context(), files.Releases(c)
+	r, err := service.Resolve(ctx, paths[0], ref)
+	if err != nil {
+		return nil, err
 	}
-	missing := func(f api.FileDetails) bool { return f.Path == "" }
-	return c.AnswerValue(api.FileDetailsList{Files: slices.DeleteFunc(files, missing)})
+	if i := slices.IndexFunc(paths, func(p string) bool { return !strings.HasPrefix(p, r.Directory) }); i >= 0 {
+		return nil, parse.BadJSON("path %d is not in %s, the directory of the release", i, r.Directory)
+	}
+	paths = slices.DeleteFunc(paths, func(p string) bool {
+		return len(releases.StoredPath(r, p)) > model.MaxStoredPathBytes // no file of the release has it
+	})
+	found, err := statAll(c, paths, func(path string) string { return releases.StoredPath(r, path) })
+	if err == nil && len(found) < len(paths) { // the release may have been deleted meanwhile
+		_, err = service.Get(ctx, r.Directory, r.Id)
+	}
+	files.NameRelease(c, r)
+	return found, err
 }
 
 // detailsOf returns the zero value if there is no such file.

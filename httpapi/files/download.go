@@ -1,20 +1,22 @@
 package files
 
 import (
+	"cmp"
 	"mime"
 	"path"
 
 	"tiercel/cluster/model"
+	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
 )
 
 // Download answers POST /download with a file as an attachment. A browser streams the answer to a form to its disk,
 // whatever its size, and the token is in no URL.
 func Download(c *request.Call) error {
-	if err := model.CheckStoredPath(c.Params["path"]); err != nil {
+	if err := cmp.Or(model.CheckStoredPath(c.Params["path"]), parse.CheckReadable(c.Params["path"])); err != nil {
 		return err
 	}
-	if err := sendFile(c, c.Tenant(), c.Params["path"]); err != nil {
+	if err := sendFile(c, c.Params["path"]); err != nil {
 		return err
 	}
 	h := &c.HTTP.Response.Header

@@ -21,33 +21,48 @@ const MaxResolves = 4
 // Get answers GET and HEAD /files/{path}: the content, a part of it, or with
 // ?receipt where it is.
 func Get(c *request.Call) error {
-	tenant, path, err := c.FilePath(model.CheckStoredPath)
+	_, path, err := c.FilePath(model.CheckStoredPath)
 	if err != nil {
 		return err
 	}
-	return sendFile(c, tenant, path)
+	return sendFile(c, path)
+}
+
+// fileRead is what a read asks for.
+type fileRead struct {
+	path    string // as the user names it
+	version uint64 // 0: the current one
+	receipt bool
 }
 
 // sendFile answers with a file as the headers and the query ask.
-func sendFile(c *request.Call, tenant, path string) error {
+func sendFile(c *request.Call, path string) (err error) {
+	read := fileRead{path: path}
+	if read.receipt, err = parse.HasFlag(c.Query, "receipt"); err != nil {
+		return err
+	}
+	var release *string
+	if read.version, release, err = requestedState(c.Query); err != nil {
+		return err
+	}
+	if release != nil {
+		return sendReleased(c, read, *release)
+	}
+	return sendStored(c, read, path)
+}
+
+// sendStored answers with the row at path, which differs from read.path for a file of a release.
+func sendStored(c *request.Call, read fileRead, path string) error {
 	cond, err := parseReadConditions(&c.Headers)
 	if err != nil {
 		return err
 	}
-	wantReceipt, err := parse.HasFlag(c.Query, "receipt")
-	if err != nil {
-		return err
-	}
-	version, err := requestedVersion(c.Query)
-	if err != nil {
-		return err
-	}
-	ctx := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout)
-	if wantReceipt {
-		return getReceipt(c, ctx, tenant, path, version)
+	ctx, tenant := c.SharedContext(&c.Env.Gets, c.Env.Config.RequestTimeout), c.Tenant()
+	if read.receipt {
+		return getReceipt(c, ctx, read, path)
 	}
 	for range MaxResolves {
-		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, version, false)
+		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, false)
 		if err != nil {
 			return err
 		}
@@ -76,12 +91,12 @@ func Stat(ctx context.Context, gw backend.Gateway, tenant, path string, withVolu
 }
 
 // getReceipt answers with the receipt as it stands now.
-func getReceipt(c *request.Call, ctx context.Context, tenant, path string, version uint64) error {
-	stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, version, true)
+func getReceipt(c *request.Call, ctx context.Context, read fileRead, path string) error {
+	stat, err := StatVersion(ctx, c.Env.Gateway, c.Tenant(), path, read.version, true)
 	if err != nil {
 		return err
 	}
-	r := Receipt{path: path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
+	r := Receipt{path: read.path, row: stat.Row, volumes: stat.Volumes, factor: stat.ReplicationFactor,
 		wanted: stat.CopiesWanted, epoch: model.Epoch{Generation: stat.EpochGeneration, Term: stat.EpochTerm}}
 	c.Scratch = r.Append(c.Scratch[:0])
 	c.AnswerJSON(fasthttp.StatusOK)

@@ -15,7 +15,7 @@ import (
 
 var lifecycleFields = []string{
 	"prefix", "expire_after_seconds", "move_to_tier", "move_after_seconds", "evict", "keep_versions_seconds",
-	"remove_delete_markers", "abort_uploads_after_seconds",
+	"remove_delete_markers", "abort_uploads_after_seconds", "keep_releases",
 }
 
 // ListLifecycle answers GET /lifecycle?prefix= with the tenant's rules.
@@ -34,6 +34,7 @@ func ListLifecycle(c *request.Call) error {
 			Prefix: r.Prefix, ExpireAfterSeconds: r.ExpireAfterSeconds, MoveToTier: int(r.MoveToTier),
 			MoveAfterSeconds: r.MoveAfterSeconds, Evict: r.Evict, KeepVersionsSeconds: r.KeepVersionsSeconds,
 			RemoveDeleteMarkers: r.RemoveDeleteMarkers, AbortUploadsAfterSeconds: r.AbortUploadsAfterSeconds,
+			KeepReleases: uint64(r.KeepReleases),
 		})
 	}
 	return c.AnswerValue(out)
@@ -110,6 +111,10 @@ func decodeLifecycleRule(prefix string, f *parse.Fields) *messages.LifecycleRule
 	if f.Has("keep_versions_seconds") {
 		r.KeepVersionsSeconds = new(age("keep_versions_seconds", 0))
 	}
+	keep := f.Count("keep_releases")
+	f.Require(!f.Has("keep_releases") || keep >= 1 && keep <= model.MaxReleases,
+		`the field "keep_releases" must be a number from 1 to %d, or absent`, model.MaxReleases)
+	r.KeepReleases = uint32(keep)
 	if f.Has("move_to_tier") {
 		r.MoveToTier = uint32(f.Tier("move_to_tier"))
 	}

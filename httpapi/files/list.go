@@ -12,6 +12,9 @@ import (
 
 // List answers GET /files: one page in byte order.
 func List(c *request.Call) error {
+	if ref, given := c.Params["release"]; given {
+		return listReleased(c, ref)
+	}
 	req, err := readList(c)
 	if err != nil {
 		return err
@@ -20,7 +23,11 @@ func List(c *request.Call) error {
 	if err != nil {
 		return err
 	}
-	c.Scratch = appendList(c.Scratch[:0], req, reply)
+	cursor := ""
+	if reply.Next != "" {
+		cursor = parse.EncodeCursor(req.Tenant, req.Prefix, req.Delimiter, reply.Next)
+	}
+	c.Scratch = appendList(c.Scratch[:0], reply, cursor, nil)
 	c.AnswerJSON(fasthttp.StatusOK)
 	return nil
 }
@@ -58,8 +65,8 @@ func firstPage(c *request.Call) (req *messages.List, err error) {
 }
 
 // appendList appends a page in the form of docs/api.md: files, prefixes, next_cursor
-// (empty at the end).
-func appendList(dst []byte, req *messages.List, reply *messages.ListReply) []byte {
+// (empty at the end), and the release unless it is nil.
+func appendList(dst []byte, reply *messages.ListReply, cursor string, release *messages.Release) []byte {
 	dst = append(dst, `{"files":[`...)
 	for i, f := range reply.Files {
 		if i > 0 {
@@ -86,9 +93,10 @@ func appendList(dst []byte, req *messages.List, reply *messages.ListReply) []byt
 		}
 		dst = render.AppendJSONString(dst, p)
 	}
-	dst = append(dst, `],"next_cursor":"`...)
-	if reply.Next != "" {
-		dst = append(dst, parse.EncodeCursor(req.Tenant, req.Prefix, req.Delimiter, reply.Next)...)
+	dst = render.AppendJSONString(append(dst, `],"next_cursor":`...), cursor)
+	if release != nil {
+		dst = render.AppendJSONString(append(dst, `,"release":`...), release.Name)
+		dst = render.AppendJSONString(append(dst, `,"release_id":`...), release.Id)
 	}
-	return append(dst, "\"}\n"...)
+	return append(dst, "}\n"...)
 }

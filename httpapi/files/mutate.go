@@ -9,6 +9,7 @@ import (
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/render"
 	"tiercel/httpapi/request"
+	"tiercel/messages"
 )
 
 // Delete answers DELETE /files/{path}: 204.
@@ -44,17 +45,20 @@ type relocation struct {
 	overwrite        bool
 }
 
-func readRelocation(c *request.Call) (r relocation, err error) {
-	f := c.ReadObject("from", "to", "overwrite")
+func readRelocation(c *request.Call, f *parse.Fields) (r relocation, err error) {
 	r.tenant, r.from, r.to = c.Tenant(), f.Path("from", model.CheckStoredPath), f.Path("to", model.CheckPath)
 	f.Check(parse.CheckWritable(r.from, r.to))
 	r.overwrite = f.Flag("overwrite")
 	return r, f.Err
 }
 
-// Move answers POST /move: 200 with {from, path, version, modified_at}.
+// Move answers POST /move: 200 with {from, path, version, modified_at}, or for a directory {from, to, files}.
 func Move(c *request.Call) error {
-	r, err := readRelocation(c)
+	f := c.ReadObject("from", "to", "overwrite")
+	if strings.HasSuffix(f.Text("from"), "/") {
+		return moveDirectory(c, f)
+	}
+	r, err := readRelocation(c, f)
 	if err != nil {
 		return err
 	}
@@ -71,17 +75,39 @@ func Move(c *request.Call) error {
 	})
 }
 
-// Copy answers POST /copy: 201 or 200 with the receipt of the copy.
-func Copy(c *request.Call) error {
-	r, err := readRelocation(c)
+func moveDirectory(c *request.Call, f *parse.Fields) error {
+	from, to, overwrite := f.Text("from"), f.Text("to"), f.Flag("overwrite")
+	f.Require(strings.HasSuffix(to, "/"), `"from" ends in "/" and is a directory, so "to" must end in "/" too`)
+	if f.Err != nil {
+		return f.Err
+	}
+	files, err := Releases(c).MoveDirectory(c.Context(), from, to, overwrite)
 	if err != nil {
 		return err
 	}
-	reply, err := c.Env.Gateway.Copy(c.Within(PutTime(c, -1)), r.tenant, r.from, r.to, r.overwrite)
-	if err = PutError(reply, err); err != nil {
+	return c.AnswerValue(api.MovedDirectory{From: from, To: to, Files: int64(files)})
+}
+
+// Copy answers POST /copy: 201 or 200 with the receipt of the copy.
+func Copy(c *request.Call) error {
+	f := c.ReadObject("from", "to", "overwrite", "from_release")
+	release := f.Text("from_release")
+	r, err := readRelocation(c, f)
+	if err != nil {
 		return err
 	}
-	return AnswerReceipt(c, r.to, reply)
+	ctx := c.Within(PutTime(c, -1))
+	copyFrom := func(_ *messages.Release, from string) error {
+		reply, err := c.Env.Gateway.Copy(ctx, r.tenant, from, r.to, r.overwrite)
+		if err = PutError(reply, err); err != nil {
+			return err
+		}
+		return AnswerReceipt(c, r.to, reply)
+	}
+	if f.Has("from_release") {
+		return Releases(c).Read(ctx, r.from, release, copyFrom)
+	}
+	return copyFrom(nil, r.from)
 }
 
 // Retier answers POST /retier: 200 with the counts. If the time ran out, next says where to continue.

@@ -27,19 +27,25 @@ func StatVersion(
 	return gw.StatVersion(ctx, tenant, path, id, withVolumes)
 }
 
-// requestedVersion returns the version that the query of a read names, or 0.
-func requestedVersion(query []byte) (uint64, error) {
+// requestedState returns the version or the release that the query of a read names; otherwise 0 and nil.
+func requestedState(query []byte) (version uint64, release *string, err error) {
 	params, err := parse.Query(query)
 	for _, p := range params {
-		switch p.Key {
-		case "version":
-			return parseVersion(p.Value)
-		case "at", "versionId": // other parameters are ignored, but these must not get the current version
-			return 0, parse.BadQuery(
+		switch {
+		case (p.Key == "version" || p.Key == "release") && (version != 0 || release != nil):
+			return 0, nil, parse.BadQuery("give only one version or one release")
+		case p.Key == "version":
+			if version, err = parseVersion(p.Value); err != nil {
+				return 0, nil, err
+			}
+		case p.Key == "release":
+			release = new(p.Value)
+		case p.Key == "at" || p.Key == "versionId": // others are ignored, but these must not get the current version
+			return 0, nil, parse.BadQuery(
 				"an old version is read with ?version=NUMBER; GET /versions?path=PATH&at=TIME tells the number")
 		}
 	}
-	return 0, err
+	return version, release, err
 }
 
 func parseVersion(text string) (uint64, error) {

@@ -12,19 +12,28 @@ import (
 )
 
 // ListVisible returns a page of files. It leaves out model.RecordsDir unless the prefix is within it, so that a client
-// that copies or removes a whole tenant meets only files that it may write. It may advance req.
+// that copies or removes a whole tenant meets only files that it may write. It always leaves out model.ReleasesDir. It
+// may advance req.
 func ListVisible(ctx context.Context, gw backend.Gateway, req *messages.List) (*messages.ListReply, error) {
+	if err := CheckReadable(req.Prefix); err != nil {
+		return nil, err
+	}
+	dir := model.RecordsDir
+	if model.InRecordsDir(req.Prefix) {
+		dir = model.ReleasesDir
+	}
 	page, err := gw.List(ctx, req)
 	if err == nil {
 		err = page.GetError().Err("list")
 	}
-	if err != nil || model.InRecordsDir(req.Prefix) || !strings.HasPrefix(model.RecordsDir, req.Prefix) {
+	if err != nil || !strings.HasPrefix(dir, req.Prefix) {
 		return page, err
 	}
-	isRecord := func(f *messages.ListedFile) bool { return model.InRecordsDir(f.Path) }
+	inDir := func(path string) bool { return strings.HasPrefix(path, dir) }
+	isRecord := func(f *messages.ListedFile) bool { return inDir(f.Path) }
 	visible := &messages.ListReply{
 		Files:    slices.DeleteFunc(slices.Clone(page.Files), isRecord),
-		Prefixes: slices.DeleteFunc(slices.Clone(page.Prefixes), model.InRecordsDir),
+		Prefixes: slices.DeleteFunc(slices.Clone(page.Prefixes), inDir),
 		Next:     page.Next, NextVersion: page.NextVersion,
 		AtUnixUs: page.AtUnixUs, Rules: page.Rules, Unchecked: page.Unchecked,
 	}
@@ -33,7 +42,7 @@ func ListVisible(ctx context.Context, gw backend.Gateway, req *messages.List) (*
 		return visible, nil
 	}
 	// Fill the page with the entries after the directory.
-	req.After, req.Limit = max(page.Next, model.RecordsDir+string(utf8.MaxRune)), uint32(hidden)
+	req.After, req.Limit = max(page.Next, dir+string(utf8.MaxRune)), uint32(hidden)
 	req.AfterVersion, req.AtUnixUs = page.NextVersion, page.AtUnixUs
 	rest, err := ListVisible(ctx, gw, req)
 	if err != nil {
@@ -44,12 +53,21 @@ func ListVisible(ctx context.Context, gw backend.Gateway, req *messages.List) (*
 	return visible, nil
 }
 
+// CheckReadable rejects a path or a prefix among the stored rows of releases.
+func CheckReadable(path string) error {
+	if model.InReleasesDir(path) {
+		return model.Errorf(model.CodeInvalidArgument, "check path",
+			"%s cannot be read by path; read a file of a release at its own path with ?release=NAME", model.ReleasesDir)
+	}
+	return nil
+}
+
 // CheckWritable refuses paths that only the S3 interface may change.
 func CheckWritable(paths ...string) error {
 	if slices.ContainsFunc(paths, model.InRecordsDir) {
 		return model.Errorf(model.CodeInvalidArgument, "check path",
-			"%s holds the settings of buckets and unfinished uploads; change them with an S3 client or /uploads",
-			model.RecordsDir)
+			"%s holds the settings of buckets, unfinished uploads and releases; "+
+				"change them with an S3 client, /uploads or /releases", model.RecordsDir)
 	}
 	return nil
 }

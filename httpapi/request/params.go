@@ -17,12 +17,10 @@ func (c *Call) FilePath(check func(string) error) (tenant, path string, err erro
 		return "", "", err
 	}
 	c.longPath = len(path) > model.MaxPathBytes
-	if !c.HTTP.IsGet() && !c.HTTP.IsHead() {
-		if err := parse.CheckWritable(path); err != nil {
-			return "", "", err
-		}
+	if c.HTTP.IsGet() || c.HTTP.IsHead() {
+		return c.Tenant(), path, parse.CheckReadable(path)
 	}
-	return c.Tenant(), path, nil
+	return c.Tenant(), path, parse.CheckWritable(path)
 }
 
 // Limit returns the query parameter "limit", from 1 to most, or usual if it is absent.

@@ -96,8 +96,9 @@ func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, er
 	return rule, nil
 }
 
-// keepInexpressible copies from the old rule what an S3 client could not have sent: eviction, a move to tier 1, keeping
-// versions for ever, and the exact value of an age that it has read rounded up and sent back under the same ID.
+// keepInexpressible copies from the old rule what an S3 client could not have sent: eviction, the number of releases, a
+// move to tier 1, keeping versions for ever, and the exact value of an age that it has read rounded up and sent back
+// under the same ID.
 func keepInexpressible(rule, old *messages.LifecycleRule, source []bucketRule) {
 	sentBack := slices.ContainsFunc(source, func(r bucketRule) bool { return strings.HasPrefix(r.ID, renderedID) })
 	exact := func(age *uint64, was uint64) {
@@ -116,7 +117,7 @@ func keepInexpressible(rule, old *messages.LifecycleRule, source []bucketRule) {
 	if rule.MoveToTier == 0 && model.Tier(old.MoveToTier) == model.TierCritical {
 		rule.MoveToTier, rule.MoveAfterSeconds = old.MoveToTier, old.MoveAfterSeconds
 	}
-	rule.Evict = old.Evict
+	rule.Evict, rule.KeepReleases = old.Evict, old.KeepReleases
 }
 
 // wholeDays rounds an age up.

@@ -82,7 +82,7 @@ var layers = []layer{
 		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
-		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names",
+		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{

@@ -24,10 +24,10 @@ type offer func(ctx context.Context, c *Call, word string) ([]string, cobra.Shel
 
 // completer turns an offer into a completion function. It ignores errors; the command reports them when it runs.
 func completer(what offer) cobra.CompletionFunc {
-	return func(c *Command, _ []string, word string) ([]string, cobra.ShellCompDirective) {
+	return func(c *Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(c.Context(), completionTime)
 		defer cancel()
-		call := &Call{App: AppOf(c), Quiet: true, Jobs: 1, cmd: c}
+		call := &Call{App: AppOf(c), Args: args, Quiet: true, Jobs: 1, cmd: c}
 		if call.connect() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
@@ -77,6 +77,18 @@ func linkNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.Sh
 		out = append(out, cobra.CompletionWithDesc(l.Name, l.Role+", "+l.State))
 	}
 	return out, 0
+}
+
+// releaseNames offers the releases of the directory that is the first argument. A new release has no name to offer.
+func releaseNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	if c.cmd.Name() == "put" {
+		return nil, 0
+	}
+	list, _ := c.Conn.Releases(ctx, c.Arg())
+	for _, r := range list.Releases {
+		out = append(out, cobra.CompletionWithDesc(r.Name, Count(r.Files, "file")+", "+Bytes(r.SizeBytes)))
+	}
+	return out, cobra.ShellCompDirectiveKeepOrder
 }
 
 // remotePaths offers the files and directories that complete word, one level at a time.

@@ -50,6 +50,8 @@ func completeValues(root *Command) {
 		if c.Flags().Lookup("server") != nil { // only client commands can ask a server
 			_ = c.RegisterFlagCompletionFunc("tenant", completer(tenantNames))
 			_ = c.RegisterFlagCompletionFunc("from", completer(workerNames))
+			_ = c.RegisterFlagCompletionFunc("release", completer(releaseNames))
+			_ = c.RegisterFlagCompletionFunc("if-current", completer(releaseNames))
 		}
 		if complete := completeArguments(c); c.ValidArgsFunction == nil && complete != nil {
 			c.ValidArgsFunction = complete
@@ -75,6 +77,9 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 		}
 		return completeTiers
 	case "PATH", "PREFIX":
+		if strings.HasPrefix(more, "RELEASE") {
+			return completeReleases(strings.Count(more, "RELEASE"))
+		}
 		if strings.HasSuffix(names, "…") {
 			return completer(remotePaths)
 		}
@@ -88,6 +93,21 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 
 	}
 	return nil
+}
+
+// completeReleases completes a directory, and then up to n of its releases.
+func completeReleases(n int) cobra.CompletionFunc {
+	return func(c *Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 && len(args) <= n {
+			return completer(releaseNames)(c, args, word)
+		}
+		return first1(completer(remotePaths))(c, args, word)
+	}
+}
+
+// CompletePathFlag offers paths on the server as the values of a flag.
+func CompletePathFlag(cmd *Command, flag string) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, completer(remotePaths)) // see CompleteFlag
 }
 
 // completeTiers offers the tiers for the first argument, and no local files after it.

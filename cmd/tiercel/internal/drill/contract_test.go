@@ -66,7 +66,10 @@ var prepare = map[string]func(*contract) []string{
 		w.must("PUT", "/lifecycle", `{"prefix":"/cache/","evict":true}`)
 		return nil
 	},
-	"listBackups": (*contract).backup, "releaseBackup": (*contract).backup,
+	"publishRelease": (*contract).release, "listReleases": (*contract).release, "deleteRelease": (*contract).release,
+	"activateRelease": (*contract).release, "keepRelease": (*contract).release, "diffReleases": (*contract).release,
+	"leaseRelease": (*contract).release,
+	"listBackups":  (*contract).backup, "releaseBackup": (*contract).backup,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
 	"cancelDrain": func(w *contract) []string {
@@ -259,6 +262,14 @@ func (w *contract) backup() []string {
 	require.NoError(w.t, json.Unmarshal(w.must("GET", "/cluster/backups", ""), &list))
 	require.NotEmpty(w.t, list.Backups)
 	return []string{exampleBackup, list.Backups[0].ID.String()}
+}
+
+// release publishes the release of the examples, and makes it current.
+func (w *contract) release() []string {
+	w.must("PUT", "/files/models/llm/weights.bin", "hello")
+	w.must("POST", "/releases", `{"directory":"/models/llm","name":"step-900"}`)
+	w.must("POST", "/releases/activate", `{"directory":"/models/llm","name":"step-900"}`)
+	return nil
 }
 
 // file stores what the examples read.

@@ -15,5 +15,6 @@
 // outside of the target directory whatever the server says: paths are checked and
 // files are opened below an os.Root.
 //
-// Read first: names.go, tally.go, put.go, group.go, get.go, target.go.
+// Read first: names.go, tally.go, put.go, group.go, get.go, target.go. put_release.go and get_release.go
+// transfer a directory as a whole: one failed file leaves the target unchanged.
 package transfer

@@ -20,6 +20,8 @@ import (
 // GetOptions configures Get.
 type GetOptions struct {
 	Past     Past
+	Release  string // a name, an id or api.LatestRelease; empty: the plain files
+	Delete   bool   // with Release: delete local files that are not in it
 	Jobs     int
 	Fsync    bool // make files and their directories durable
 	Progress Progress
@@ -38,8 +40,18 @@ func Get(ctx context.Context, c *tiercel.Client, source, dst string, o GetOption
 	run, t := newTally(ctx)
 	defer t.stop(nil)
 	g := getter{c: c, o: o, tally: t}
+	if o.Release != "" {
+		release, end, err := c.HoldRelease(ctx, source, o.Release)
+		if err != nil {
+			return Summary{}, err
+		}
+		defer end()
+		g.c, t.sum.Release = c.InRelease(release.ID), &release
+	}
 	var err error
 	switch {
+	case o.Release != "" && source+"/" == t.sum.Release.Directory:
+		err = g.tree(run, source, dst)
 	case o.Past != Past{}:
 		err = g.past(run, source, dst)
 	case strings.HasSuffix(source, "/"):
@@ -164,6 +176,16 @@ func (g *getter) tree(ctx context.Context, source, dst string) error {
 				return
 			}
 		}
+	}
+	if g.o.Release != "" {
+		var files []api.File
+		for e, err := range entries {
+			if err != nil {
+				return err
+			}
+			files = append(files, e.File)
+		}
+		return g.release(ctx, root, prefix, files)
 	}
 	err = forEach(ctx, g.o.Jobs, entries, func(e tiercel.Entry) {
 		defer g.o.Progress.Done()

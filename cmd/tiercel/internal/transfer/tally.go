@@ -38,6 +38,11 @@ type Summary struct {
 	Stopped         string       `json:"stopped,omitempty"` // why not everything was tried
 	Notes           []string     `json:"notes,omitempty"`   // hints for the user, at most maxNotes
 	Receipt         *api.Receipt `json:"receipt,omitempty"` // of a single file that was put
+
+	Release     *api.Release `json:"release,omitempty"`       // that was published or fetched
+	ReusedFrom  string       `json:"reused_from,omitempty"`   // the release from which the Unchanged files were copied
+	ReusedBytes int64        `json:"reused_bytes,omitempty"`  // their size
+	Deleted     int64        `json:"deleted_files,omitempty"` // local files that were not in the release
 }
 
 // Progress receives the progress of a transfer, from several goroutines.
@@ -98,6 +103,20 @@ func (t *tally) unchanged() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sum.Unchanged++
+}
+
+func (t *tally) reused(bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sum.Unchanged++
+	t.sum.ReusedBytes += bytes
+}
+
+// failed reports whether any file has failed so far.
+func (t *tally) failed() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sum.FailedFiles > 0
 }
 
 func (t *tally) skip(symlinks, special int64) {
@@ -161,6 +180,17 @@ func (t *tally) summary(ctx context.Context) Summary {
 
 // OK reports whether everything was done.
 func (s Summary) OK() bool { return s.FailedFiles == 0 && s.Stopped == "" }
+
+// each yields the items of a slice in the form that forEach takes.
+func each[T any](items []T) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		for _, item := range items {
+			if !yield(item, nil) {
+				return
+			}
+		}
+	}
+}
 
 // forEach processes items with jobs workers. It returns when all are done or ctx ends, or with the error of items.
 func forEach[T any](ctx context.Context, jobs int, items iter.Seq2[T, error], do func(T)) error {

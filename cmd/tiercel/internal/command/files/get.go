@@ -7,8 +7,8 @@ import (
 
 func getCommand() *cli.Command {
 	var (
-		fsync bool
-		past  pastFlags
+		fsync, prune bool
+		past         pastFlags
 	)
 	cmd := cli.Tenant(&cli.Command{
 		Use:   "get SRC DST",
@@ -28,11 +28,17 @@ later run. Nothing below SRC is ever written outside of DST. For files stored by
 the modification time is restored; new files also get their mode, subject to the umask.
 
 In a directory with versioning ('tiercel versioning --help'), --at fetches the files as they
-were at one moment, regardless of concurrent writes.`,
+were at one moment, regardless of concurrent writes.
+
+--release fetches one release ('tiercel release --help'), even if it is replaced or deleted
+meanwhile. Files that DST already has are not fetched. The others replace the old ones only
+after all have arrived. If DST has files that are not in the release, the command fails unless
+--delete is given.`,
 		Example: `  tiercel get /models/model.safetensors .
   tiercel get /datasets/v2 ./v2           # ./v2/…
   tiercel get /datasets/v2 ./data/        # ./data/v2/…
   tiercel get --at 2h /models/llm ./llm   # as it was two hours ago
+  tiercel get /models/llm ./llm --release latest
   tiercel get /projects/backup.sql - | psql mydb`,
 	}, func(c *cli.Call) error {
 		if c.Args[1] == "/dev/stdout" {
@@ -42,20 +48,36 @@ were at one moment, regardless of concurrent writes.`,
 		if err != nil {
 			return err
 		}
-		if c.Args[1] == "-" && c.JSON {
+		release, err := releaseFlag(c)
+		switch {
+		case err != nil:
+			return err
+		case release != "" && chosen != transfer.Past{}:
+			return cli.Usagef("--release cannot be combined with --at or --version")
+		case release == "" && prune:
+			return cli.Usagef("--delete needs --release")
+		case c.Args[1] == "-" && c.JSON:
 			return cli.Usagef("standard output cannot take both the file (-) and a result (--output json)")
 		}
 		progress, stop := c.WatchProgress("fetching")
-		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1],
-			transfer.GetOptions{Past: chosen, Jobs: c.Jobs, Fsync: fsync, Progress: progress, Stdout: c.Stdout})
+		sum, err := transfer.Get(c.Context(), c.Conn, c.Args[0], c.Args[1], transfer.GetOptions{
+			Past: chosen, Release: release, Delete: prune, Jobs: c.Jobs, Fsync: fsync, Progress: progress,
+			Stdout: c.Stdout,
+		})
 		stop()
 		if c.Args[1] == "-" {
 			c.Quiet = true // standard output carries only the file
 		}
-		return report(c, "fetched", true, sum, err)
+		err = report(c, "fetched", true, sum, err)
+		if err == nil && release != "" && !c.JSON && !c.Quiet {
+			return c.Printf("from release %s\n", releaseText(*sum.Release))
+		}
+		return err
 	})
 	cli.AddJobs(cmd.Flags())
 	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&fsync, "fsync", false, "sync each file to disk before it counts as fetched")
+	cmd.Flags().String("release", "", "fetch the release `NAME`; latest is the current one")
+	cmd.Flags().BoolVar(&prune, "delete", false, "with --release: delete files in DST that are not in the release")
 	return cmd
 }

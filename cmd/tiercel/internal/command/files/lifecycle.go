@@ -65,7 +65,8 @@ from when it was stored at its path. Time during which the cluster is stopped do
 
 ` + prefixHelp,
 		Example: `  tiercel lifecycle set /cache --expire-after 24h --evict
-  tiercel lifecycle set /runs --to-tier 3 --after 30d --dry-run`,
+  tiercel lifecycle set /runs --to-tier 3 --after 30d --dry-run
+  tiercel lifecycle set /models --keep-releases 3`,
 	}, func(c *cli.Call) error {
 		rule, err := flags.read(c, c.Args[0])
 		if err != nil {
@@ -172,6 +173,8 @@ func (f *ruleFlags) addTo(cmd *cli.Command) {
 	flags.BoolVar(&f.rule.RemoveDeleteMarkers, "remove-delete-markers", false,
 		"remove a delete marker as soon as it hides no version")
 	flags.StringVar(&f.abortAfter, "abort-uploads-after", "", "abort an upload that gets no part for this `TIME`")
+	flags.Uint64Var(&f.rule.KeepReleases, "keep-releases", 0,
+		"delete all but the newest `N` releases of each directory, the current one, and those marked keep")
 	cli.CompleteFlag(cmd, "to-tier", "1", "2", "3")
 }
 
@@ -198,6 +201,8 @@ func (f *ruleFlags) read(c *cli.Call, arg string) (rule api.LifecycleRule, err e
 	case err != nil:
 	case given("to-tier") && (rule.MoveToTier < 1 || rule.MoveToTier > 3):
 		err = cli.Usagef("--to-tier %d is not 1, 2 or 3", rule.MoveToTier)
+	case given("keep-releases") && (rule.KeepReleases < 1 || rule.KeepReleases > model.MaxReleases):
+		err = cli.Usagef("--keep-releases %d must be from 1 to %d", rule.KeepReleases, model.MaxReleases)
 	case given("after") && !given("to-tier"):
 		err = cli.Usagef("--after needs --to-tier; to delete files by age, use --expire-after")
 	case rule == api.LifecycleRule{Prefix: rule.Prefix}:
@@ -225,6 +230,7 @@ func ruleActions(r api.LifecycleRule) string {
 	}
 	add(r.RemoveDeleteMarkers, "remove delete markers")
 	add(r.AbortUploadsAfterSeconds != 0, "abort uploads after "+spanText(r.AbortUploadsAfterSeconds))
+	add(r.KeepReleases != 0, "keep "+cli.Count(r.KeepReleases, "release"))
 	return cmp.Or(strings.Join(actions, ", "), "none (disabled through S3)")
 }
 

@@ -28,6 +28,7 @@ With --output json there is one object on each line: {"path":…,"size_bytes":�
 for a file, {"prefix":…} for a directory.`,
 		Example: `  tiercel ls /models
   tiercel ls -l '/datasets/2026-*'
+  tiercel ls -l /models/llm --release latest
   tiercel ls -r --output json / | jq .size_bytes`,
 	}, func(c *cli.Call) error {
 		if limit < 0 {
@@ -37,7 +38,11 @@ for a file, {"prefix":…} for a directory.`,
 		if len(c.Args) > 0 {
 			path = c.Args[0]
 		}
-		entries, err := listEntries(c, path, recursive)
+		release, err := releaseFlag(c)
+		if err != nil {
+			return err
+		}
+		entries, err := listEntries(c, path, release, recursive)
 		if err != nil {
 			return err
 		}
@@ -56,6 +61,7 @@ for a file, {"prefix":…} for a directory.`,
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show tier, size, time and version")
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "everything below, not only the next level")
 	cmd.Flags().Int64Var(&limit, "limit", 0, "stop after `N` entries; 0: all")
+	cmd.Flags().String("release", "", "list the files of the release `NAME`; latest is the current one")
 	return cmd
 }
 
@@ -63,7 +69,7 @@ for a file, {"prefix":…} for a directory.`,
 const longFormat = "%-4v %14v  %-19v %10v  %s\n"
 
 // listEntries returns the entries of a file, a directory or a prefix.
-func listEntries(c *cli.Call, path string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
+func listEntries(c *cli.Call, path, release string, recursive bool) (iter.Seq2[tiercel.Entry, error], error) {
 	prefix, starred := strings.CutSuffix(path, "*")
 	if err := model.CheckStoredPrefix(prefix); err != nil || prefix == "" {
 		return nil, fmt.Errorf("%w: %q is not a path: it must start with / and have no empty, . or .. part",
@@ -73,14 +79,15 @@ func listEntries(c *cli.Call, path string, recursive bool) (iter.Seq2[tiercel.En
 	if recursive {
 		delimiter = ""
 	}
+	conn := c.Conn.InRelease(release)
 	if starred || strings.HasSuffix(prefix, "/") {
-		return c.Conn.List(c.Context(), prefix, delimiter), nil
+		return conn.List(c.Context(), prefix, delimiter), nil
 	}
-	file, found, err := c.Conn.Find(c.Context(), prefix)
+	file, found, err := conn.Find(c.Context(), prefix)
 	if err != nil {
 		return nil, err
 	}
-	below := c.Conn.List(c.Context(), prefix+"/", delimiter)
+	below := conn.List(c.Context(), prefix+"/", delimiter)
 	return func(yield func(tiercel.Entry, error) bool) {
 		if found && !yield(tiercel.Entry{File: file}, nil) {
 			return

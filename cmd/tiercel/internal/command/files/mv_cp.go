@@ -3,6 +3,7 @@ package files
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
@@ -13,8 +14,13 @@ func relocateCommand(isCopy bool) *cli.Command {
 	o := transfer.RelocateOptions{Copy: isCopy}
 	subcommand, does, third, past := "mv", "Move", "Moves", "moved"
 	tier := "The tier stays as it is. "
+	atomic := `
+
+Without -r, a FROM that ends in / is a directory that is renamed to TO atomically. It may have up
+to 10,000 files and no releases, and TO must be empty unless --overwrite is given.`
+	example := "\n  tiercel mv /runs/17.tmp/ /runs/17/"
 	if isCopy {
-		subcommand, does, third, past, tier = "cp", "Copy", "Copies", "copied", ""
+		subcommand, does, third, past, tier, atomic, example = "cp", "Copy", "Copies", "copied", "", "", ""
 	}
 	cmd := cli.Tenant(&cli.Command{
 		Use:   subcommand + " FROM TO",
@@ -23,11 +29,16 @@ func relocateCommand(isCopy bool) *cli.Command {
 file by file. %sNothing is replaced unless --overwrite is given.
 
 TO is a directory if it ends in / or already contains files: FROM is then placed in it under
-its base name. With -r, if FROM ends in /, its contents are placed directly in TO.`, third, tier),
+its base name. With -r, if FROM ends in /, its contents are placed directly in TO.`, third, tier) + atomic,
 		Example: fmt.Sprintf(`  tiercel %[1]s /models/a.bin /models/b.bin
   tiercel %[1]s /models/a.bin /projects/x/
-  tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand),
+  tiercel %[1]s -r /datasets/v1/ /datasets/old`, subcommand) + example,
 	}, func(c *cli.Call) error {
+		if !isCopy && !o.Recursive && strings.HasSuffix(c.Args[0], "/") {
+			to := strings.TrimSuffix(c.Args[1], "/") + "/"
+			moved, err := c.Conn.MoveDirectory(c.Context(), c.Args[0], to, o.Overwrite)
+			return c.Result(moved, err, "moved %s from %s to %s\n", cli.Count(moved.Files, "file"), moved.From, moved.To)
+		}
 		o.Jobs = c.Jobs
 		sum, err := transfer.Relocate(c.Context(), c.Conn, c.Args[0], c.Args[1], o)
 		if !o.Overwrite && !c.JSON &&

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 
@@ -34,10 +35,15 @@ After Ctrl-C or a crash, run the same command again. Files that are stored with 
 same size, time, mode and checksum are skipped, unless SRC is one single file. A file
 above 32 MiB resumes where it stopped; 'tiercel uploads' lists the unfinished ones.
 Modes and times are kept for 'tiercel get'. The content type is derived from the
-name.`,
+name.
+
+With --release, the one directory SRC is published as a release ('tiercel release --help'): its
+files replace all content of the target directory in one step, or not at all. Files that the
+current release has are not sent again, and share their bytes with it.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
+  tiercel put checkpoint /models/llm --release step-900
   pg_dump mydb | tiercel put - /projects/backup.sql --tier 1 --meta host=db1`,
 	}, func(c *cli.Call) (err error) {
 		o.Jobs, o.Stdin = c.Jobs, c.Stdin
@@ -46,6 +52,11 @@ name.`,
 		}
 		if o.Meta, err = parseMeta(meta); err != nil {
 			return err
+		}
+		if release, err := releaseFlag(c); err != nil {
+			return err
+		} else if release != "" {
+			return putRelease(c, release, o)
 		}
 		progress, stop := c.WatchProgress("storing")
 		o.Progress = progress
@@ -60,7 +71,30 @@ name.`,
 	flags.StringArrayVar(&meta, "meta", nil, "`NAME=VALUE` kept with every file; may be repeated")
 	flags.BoolVar(&o.Follow, "follow", false, "store what symlinks point to")
 	flags.BoolVar(&o.Force, "force", false, "send unchanged files, too")
+	flags.String("release", "", "publish the directory SRC as the release `NAME`")
 	return cmd
+}
+
+func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {
+	if len(c.Args) != 2 {
+		return cli.Usagef("--release takes one SRC, the directory with all files of the release")
+	}
+	if err := model.CheckReleaseName(name); err != nil {
+		return cli.Usagef("--release: %s", cli.Reason(err))
+	}
+	progress, stop := c.WatchProgress("storing")
+	o.Progress = progress
+	sum, err := transfer.PutRelease(c.Context(), c.Conn, c.Args[0], c.Args[1], name, o)
+	stop()
+	err = report(c, "sent", true, sum, err)
+	switch {
+	case c.JSON:
+	case errors.Is(err, cli.ErrReported) && sum.Release == nil:
+		c.Notef("the release %s was not published, and its directory is unchanged", name)
+	case err == nil && !c.Quiet:
+		return c.Printf("%s\n", publishedText(*sum.Release))
+	}
+	return err
 }
 
 var metaName = regexp.MustCompile(`^[\w-]+$`)

@@ -80,8 +80,14 @@ func sentence(action string, moved bool, s transfer.Summary) string {
 	if moved && s.Seconds > 0 && s.Bytes > 0 {
 		out += fmt.Sprintf(" (%.1f MB/s)", float64(s.Bytes)/1e6/s.Seconds)
 	}
-	if s.Unchanged > 0 {
+	if s.Unchanged > 0 && s.ReusedFrom != "" {
+		out += fmt.Sprintf(", reused %s (%s) of %s", cli.Count(s.Unchanged, "file"), cli.Bytes(s.ReusedBytes),
+			s.ReusedFrom)
+	} else if s.Unchanged > 0 {
 		out += fmt.Sprintf(", %d unchanged", s.Unchanged)
+	}
+	if s.Deleted > 0 {
+		out += fmt.Sprintf(", %d deleted", s.Deleted)
 	}
 	if s.FailedFiles > 0 {
 		out += fmt.Sprintf(", %d failed", s.FailedFiles)

@@ -1,0 +1,114 @@
+package tiercel
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"tiercel/httpapi/api"
+)
+
+// InRelease returns a client whose Get, Head, List, Find, Holds and StatMany read a release, and whose Copy copies from
+// it. release is a name, an id or api.LatestRelease. To read several files of one release, use the id that HoldRelease
+// returns. Both clients share their connections; close only one of them.
+func (c *Client) InRelease(release string) *Client { return &Client{core: c.core, release: release} }
+
+// postRelease sends a repeatable request below /releases.
+func postRelease[T any](ctx context.Context, c *Client, op, route string, body any) (T, error) {
+	return doJSON[T](ctx, c, order{
+		op: op, method: http.MethodPost, path: "/releases" + route, body: body, repeatable: true,
+	})
+}
+
+// Stage returns a new staging directory for the next release of directory. Its path ends in "/". Fill it and pass it to
+// Publish, or to Discard.
+func (c *Client) Stage(ctx context.Context, directory string) (string, error) {
+	staging, err := postRelease[api.Staging](ctx, c, "stage "+directory, "/staging",
+		api.StagingRequest{Directory: directory})
+	return staging.Path, err
+}
+
+// Discard removes a directory that Stage has returned, with its files.
+func (c *Client) Discard(ctx context.Context, staging string) error {
+	return c.delete(ctx, &call{
+		op: "discard " + staging, method: http.MethodDelete, path: "/releases/staging", query: given("path", staging),
+	})
+}
+
+// Publish creates a release atomically and makes it the current one. It returns conflict if the name exists with other
+// content, and precondition_failed if a condition fails. A repeat succeeds and changes nothing.
+func (c *Client) Publish(ctx context.Context, r api.PublishRequest) (api.Release, error) {
+	return postRelease[api.Release](ctx, c, "publish "+r.Directory, "", r)
+}
+
+// Activate makes an existing release the current one, and the directory's content equal to it. Without IfCurrent it
+// is not retried if its outcome is unknown, because a late repeat could undo a newer release.
+func (c *Client) Activate(ctx context.Context, r api.ActivateRequest) (api.Release, error) {
+	return doJSON[api.Release](ctx, c, order{
+		op: "activate " + r.Directory, method: http.MethodPost, path: "/releases/activate", body: r,
+		repeatable: r.IfCurrent != nil,
+	})
+}
+
+// KeepRelease sets whether a release is exempt from lifecycle rules.
+func (c *Client) KeepRelease(ctx context.Context, directory, name string, keep bool) (api.Release, error) {
+	return postRelease[api.Release](ctx, c, "keep "+directory, "/keep",
+		api.KeepRequest{Directory: directory, Name: name, Keep: keep})
+}
+
+// Releases returns the releases of a directory, newest first.
+func (c *Client) Releases(ctx context.Context, directory string) (api.ReleaseList, error) {
+	return get[api.ReleaseList](ctx, c, "list releases of "+directory, "/releases", given("directory", directory))
+}
+
+// DiffReleases returns the files that differ between two releases of a directory.
+func (c *Client) DiffReleases(ctx context.Context, directory, from, to string) (api.ReleaseDiff, error) {
+	return get[api.ReleaseDiff](ctx, c, "compare releases of "+directory, "/releases/diff",
+		given("directory", directory, "from", from, "to", to))
+}
+
+// DeleteRelease deletes a release. The directory's plain files stay.
+func (c *Client) DeleteRelease(ctx context.Context, directory, name string) error {
+	return c.delete(ctx, &call{
+		op: "delete release of " + directory, method: http.MethodDelete, path: "/releases",
+		query: given("directory", directory, "name", name),
+	})
+}
+
+// endLeaseTimeout bounds the request that ends a lease. If it fails, the lease expires.
+const endLeaseTimeout = 3 * time.Second
+
+// HoldRelease resolves a name, an id or api.LatestRelease for a directory or a path in it, and keeps that release
+// readable by its id even if it is deleted. It renews the lease in the background. The caller must call end.
+func (c *Client) HoldRelease(ctx context.Context, path, name string) (release api.Release, end func(), err error) {
+	op := "find release of " + path
+	lease, err := postRelease[api.Lease](ctx, c, op, "/leases", api.LeaseRequest{Directory: path, Name: name})
+	if err != nil {
+		return release, nil, err
+	}
+	renewal := api.LeaseRequest{Directory: lease.Release.Directory, Name: lease.Release.ID, Lease: lease.Lease}
+	held, stop := context.WithCancel(ctx)
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		// After a failed renewal the next one is still in time. If the lease is lost, the reads report it.
+		for sleep(held, time.Duration(max(lease.Seconds, 1))*time.Second/4) {
+			_, _ = postRelease[api.Lease](held, c, op, "/leases", renewal)
+		}
+	}()
+	return lease.Release, func() {
+		stop()
+		<-stopped
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endLeaseTimeout)
+		defer cancel()
+		_ = c.delete(ctx, &call{
+			op: op, method: http.MethodDelete, path: "/releases/leases",
+			query: given("directory", renewal.Directory, "id", renewal.Name, "lease", renewal.Lease),
+		})
+	}, nil
+}
+
+// readsRelease reports whether a call of c reads a release.
+func (c *Client) readsRelease(k *call) bool {
+	return c.release != "" && (k.needsCheck() || k.path == "/batch/stat")
+}

@@ -1,0 +1,206 @@
+package files
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/httpapi/api"
+)
+
+func releaseCommand() *cli.Command {
+	return cli.Group(&cli.Command{
+		Use:   "release",
+		Short: "Publish a directory atomically, and manage its releases",
+		Long: `A release is a named, immutable state of a directory, such as a model or a checkpoint. Its
+readers never see a mix of old and new files. The release that was published or activated last
+is the current one; "latest" stands for it. Releases share the bytes of unchanged files.
+
+'tiercel put --release' uploads and publishes a local directory. 'tiercel get' and 'tiercel ls'
+read a release with --release. 'tiercel lifecycle set --keep-releases' deletes old releases.`,
+		Example: `  tiercel put ./checkpoint /models/llm --release step-900
+  tiercel get /models/llm ./llm --release latest
+  tiercel release ls /models/llm
+  tiercel release activate /models/llm step-800`,
+	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(), removeReleaseCommand())
+}
+
+func publishCommand() *cli.Command {
+	var request api.PublishRequest
+	var files int64
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "publish PATH NAME",
+		Short: "Publish files that are already stored",
+		Long: `Publishes the present content of the directory PATH as the release NAME. With --from, the files
+of that staging directory replace the content of PATH in one step, and no bytes are copied.
+
+A name has letters, digits, ".", "_" and "-". Repeating the command changes nothing.`,
+		Example: `  tiercel release publish /models/llm v1
+  tiercel release publish /models/llm step-900 --from /models/incoming --expect-files 9`,
+	}, func(c *cli.Call) error {
+		request.Directory, request.Name, request.IfCurrent = c.Args[0], c.Args[1], ifCurrent(c)
+		if c.Changed("from") && request.From == "" {
+			return cli.Usagef("--from is empty; name the staging directory, or omit the flag")
+		}
+		if c.Changed("expect-files") {
+			request.ExpectFiles = &files
+		}
+		release, err := c.Conn.Publish(c.Context(), request)
+		return c.Result(release, err, "%s\n", publishedText(release))
+	})
+	flags := cmd.Flags()
+	flags.StringVar(&request.From, "from", "", "staging `PATH` on the server whose files become the release")
+	flags.Int64Var(&files, "expect-files", 0, "fail unless the release has exactly `N` files")
+	flags.BoolVar(&request.Keep, "keep", false, "exempt the release from lifecycle rules")
+	addIfCurrent(cmd)
+	cli.CompletePathFlag(cmd, "from")
+	return cmd
+}
+
+func addIfCurrent(cmd *cli.Command) {
+	cmd.Flags().String("if-current", "", "fail unless the release `NAME` is current; '' requires that none is")
+}
+
+func ifCurrent(c *cli.Call) *string {
+	if !c.Changed("if-current") {
+		return nil
+	}
+	return new(c.Flags().Lookup("if-current").Value.String())
+}
+
+// releaseText describes a release: "step-900 of /models/llm/ (9 files, 1.5 GiB)".
+func releaseText(r api.Release) string {
+	return fmt.Sprintf("%s of %s (%s, %s)", r.Name, r.Directory, cli.Count(r.Files, "file"), cli.Bytes(r.SizeBytes))
+}
+
+func publishedText(r api.Release) string {
+	if r.Current {
+		return "published " + releaseText(r)
+	}
+	return fmt.Sprintf("%s was published earlier and is not current; see 'tiercel release activate --help'",
+		releaseText(r))
+}
+
+func listReleasesCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:     "ls PATH",
+		Short:   "List the releases of a directory",
+		Long:    "Lists the releases of the directory PATH, newest first. 'tiercel ls --release' lists their files.",
+		Example: "  tiercel release ls /models/llm",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Releases(c.Context(), c.Args[0])
+		if err != nil || c.JSON || len(list.Releases) == 0 {
+			return c.Result(list, err, "%s has no releases; see 'tiercel release --help'.\n", c.Args[0])
+		}
+		for row, r := range cli.Table(c, "NAME\tCREATED (UTC)\tFILES\tSIZE\tSTATE", list.Releases) {
+			var state []string
+			if r.Current {
+				state = append(state, "current")
+			}
+			if r.Keep {
+				state = append(state, "keep")
+			}
+			row(r.Name, r.CreatedAt.Time().UTC().Format(time.DateTime), r.Files, cli.Bytes(r.SizeBytes),
+				cmp.Or(strings.Join(state, ", "), "-"))
+		}
+		return nil
+	})
+}
+
+func diffCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:   "diff PATH RELEASE [RELEASE]",
+		Short: "Show the files that differ between two releases",
+		Long: `Lists the files that were added, removed or changed from the first release of the directory PATH
+to the second. Without a second release, it compares with the current one.`,
+		Example: "  tiercel release diff /models/llm step-800 step-900\n  tiercel release diff /models/llm step-800",
+	}, func(c *cli.Call) error {
+		to := api.LatestRelease
+		if len(c.Args) > 2 {
+			to = c.Args[2]
+		}
+		diff, err := c.Conn.DiffReleases(c.Context(), c.Args[0], c.Args[1], to)
+		if err != nil || c.JSON || len(diff.Changes) == 0 {
+			return c.Result(diff, err, "%s and %s have the same files.\n", diff.From, diff.To)
+		}
+		for row, change := range cli.Table(c, "CHANGE\tSIZE\tPATH", diff.Changes) {
+			row(change.Change, cli.Bytes(change.SizeBytes), change.Path)
+		}
+		return nil
+	})
+}
+
+func activateCommand() *cli.Command {
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "activate PATH RELEASE",
+		Short: "Make an existing release the current one",
+		Long: `Makes RELEASE the current release of the directory PATH. The plain files of PATH become those of
+the release in one step; files that are not in the release are deleted. No bytes are copied.`,
+		Example: `  tiercel release activate /models/llm step-800
+  tiercel release activate /models/llm step-800 --if-current step-900`,
+	}, func(c *cli.Call) error {
+		release, err := c.Conn.Activate(c.Context(),
+			api.ActivateRequest{Directory: c.Args[0], Name: c.Args[1], IfCurrent: ifCurrent(c)})
+		return c.Result(release, err, "activated %s\n", releaseText(release))
+	})
+	addIfCurrent(cmd)
+	return cmd
+}
+
+func keepCommand() *cli.Command {
+	var off bool
+	cmd := cli.Tenant(&cli.Command{
+		Use:   "keep PATH RELEASE",
+		Short: "Exempt a release from lifecycle rules",
+		Long: `Marks a release of the directory PATH so that --keep-releases of a lifecycle rule does not delete
+it. 'tiercel release rm' still does.`,
+		Example: "  tiercel release keep /models/llm step-900\n  tiercel release keep /models/llm step-900 --off",
+	}, func(c *cli.Call) error {
+		release, err := c.Conn.KeepRelease(c.Context(), c.Args[0], c.Args[1], !off)
+		if off {
+			return c.Result(release, err, "lifecycle rules may delete %s\n", releaseText(release))
+		}
+		return c.Result(release, err, "lifecycle rules will not delete %s\n", releaseText(release))
+	})
+	cmd.Flags().BoolVar(&off, "off", false, "remove the mark")
+	return cmd
+}
+
+func removeReleaseCommand() *cli.Command {
+	return cli.Tenant(&cli.Command{
+		Use:   "rm PATH RELEASE",
+		Short: "Delete a release",
+		Long: `Deletes a release of the directory PATH, and frees the bytes that only it holds. Downloads in
+progress complete. The plain files of PATH stay, even if it is the current release.`,
+		Example: "  tiercel release rm /models/llm step-800",
+	}, func(c *cli.Call) error {
+		list, err := c.Conn.Releases(c.Context(), c.Args[0])
+		if err != nil {
+			return err
+		}
+		for _, r := range list.Releases {
+			if r.Name != c.Args[1] {
+				continue
+			}
+			err := c.Conn.DeleteRelease(c.Context(), r.Directory, r.Name)
+			if err == nil && r.Current && len(list.Releases) > 1 && !c.JSON && !c.Quiet {
+				defer c.Notef("no release is current now; 'tiercel release activate %s NAME' chooses one", r.Directory)
+			}
+			return c.Result(r, err, "deleted %s\n", releaseText(r))
+		}
+		return model.Errorf(model.CodeNotFound, "release rm", "%s has no release named %q; see 'tiercel release ls %[1]s'",
+			c.Args[0], c.Args[1])
+	})
+}
+
+// releaseFlag returns the value of --release. An empty value, as from an unset variable, must not mean the plain files.
+func releaseFlag(c *cli.Call) (string, error) {
+	name := c.Flags().Lookup("release").Value.String()
+	if name == "" && c.Changed("release") {
+		return "", cli.Usagef("--release is empty; give the name of a release")
+	}
+	return name, nil
+}

@@ -1,0 +1,159 @@
+package transfer
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// releasePart is the directory in the target in which the files of a release are collected until all have arrived.
+const releasePart = ".tiercel-release.part"
+
+// release makes root equal to the files of a release below prefix. It changes nothing in root, except for releasePart,
+// until it has all files.
+func (g *getter) release(ctx context.Context, root *os.Root, prefix string, files []api.File) error {
+	names, paths := map[string]bool{}, make([]string, len(files))
+	for i, file := range files {
+		name, err := localName(prefix, file.Path)
+		if err != nil {
+			return err
+		}
+		names[name], paths[i] = true, file.Path
+	}
+	unlock, err := lockDirectory(ctx, root)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	extra, err := g.extraFiles(root, names)
+	if err != nil {
+		return err
+	}
+	stored, err := statByPath(ctx, g.c, paths)
+	if err != nil {
+		return err
+	}
+	// Each release has its own subdirectory, so that leftovers of another one are never installed.
+	staging := filepath.Join(releasePart, fmt.Sprintf("%.8x", sha256.Sum256([]byte(g.tally.sum.Release.ID+prefix))))
+	_ = forEach(ctx, g.o.Jobs, each(files), func(file api.File) {
+		defer g.o.Progress.Done()
+		name, _ := localName(prefix, file.Path) // checked above
+		staged := filepath.Join(staging, name)
+		if holds(ctx, root, staged, stored[file.Path]) || holds(ctx, root, name, stored[file.Path]) {
+			g.tally.unchanged()
+			g.o.Progress.Moved(file.SizeBytes)
+			return
+		}
+		_ = root.Remove(staged) // it may be read-only; g.file reports any other problem
+		g.file(ctx, root, file, staged)
+	})
+	if g.tally.failed() || ctx.Err() != nil {
+		g.tally.note("the files in %s are unchanged; repeat the command to continue with those in %s",
+			shown(root.Name()), shown(filepath.Join(root.Name(), releasePart)))
+		return nil
+	}
+	if err := g.install(root, staging, slices.Sorted(maps.Keys(names)), extra); err != nil {
+		return fmt.Errorf("%s is only partly updated; fix this and repeat the command: %w", shown(root.Name()), err)
+	}
+	return nil
+}
+
+// lockDirectory waits until no other process fetches a release to root. Some file systems have no such locks.
+func lockDirectory(ctx context.Context, root *os.Root) (unlock func(), err error) {
+	dir, err := root.Open(".")
+	if err != nil {
+		return nil, fmt.Errorf("cannot open the directory %s: %w", shown(root.Name()), plain(err))
+	}
+	locked := make(chan error, 1)
+	go func() { locked <- waitForLock(dir) }()
+	unlock = func() { _ = dir.Close() }
+	select {
+	case <-locked:
+		return unlock, nil
+	case <-ctx.Done():
+		unlock()
+		return nil, fmt.Errorf("interrupted while another process was writing to %s", shown(root.Name()))
+	}
+}
+
+// extraFiles returns the files in root that are not in the release, or an error if they may not be deleted.
+func (g *getter) extraFiles(root *os.Root, names map[string]bool) (extra []string, err error) {
+	err = fs.WalkDir(root.FS(), ".", func(name string, e fs.DirEntry, err error) error {
+		switch name = filepath.FromSlash(name); {
+		case err != nil:
+			return fmt.Errorf("cannot read %s: %w", shown(filepath.Join(root.Name(), name)), plain(err))
+		case name == releasePart && e.IsDir():
+			return fs.SkipDir
+		case e.IsDir() || names[name]:
+			return nil
+		case !g.o.Delete:
+			return model.Errorf(model.CodeConflict, "",
+				"%s is not in the release %s, so the result would be a mix; use an empty directory, "+
+					"or add --delete to remove all such files from %s",
+				shown(filepath.Join(root.Name(), name)), g.tally.sum.Release.Name, shown(root.Name()))
+		}
+		extra = append(extra, name)
+		return nil
+	})
+	return extra, err
+}
+
+// holds reports whether the local file name has the content of a stored file.
+func holds(ctx context.Context, root *os.Root, name string, stored api.FileDetails) bool {
+	if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() || info.Size() != stored.SizeBytes {
+		return false
+	}
+	f, err := root.Open(name)
+	if err != nil {
+		return false
+	}
+	local, err := readContent(ctx, f)
+	return err == nil && local.equals(stored)
+}
+
+// install deletes the extra files, and renames the staged files into place.
+func (g *getter) install(root *os.Root, staging string, names, extra []string) error {
+	changed := map[string]bool{} // directories
+	for _, name := range extra {
+		if err := root.Remove(name); err != nil {
+			return err
+		}
+		g.tally.sum.Deleted++
+		dir := filepath.Dir(name)
+		for dir != "." && root.Remove(dir) == nil { // it fails unless the directory is empty
+			delete(changed, dir)
+			dir = filepath.Dir(dir)
+		}
+		changed[dir] = true
+	}
+	for _, name := range names {
+		staged := filepath.Join(staging, name)
+		if _, err := root.Lstat(staged); os.IsNotExist(err) {
+			continue // the file was in place already
+		}
+		if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+			return err
+		}
+		if err := root.Rename(staged, name); err != nil {
+			return err
+		}
+		changed[filepath.Dir(name)] = true
+	}
+	for dir := range changed {
+		if !g.o.Fsync {
+			break
+		}
+		if err := syncDir(root, dir); err != nil {
+			return err
+		}
+	}
+	return root.RemoveAll(releasePart)
+}

@@ -1,0 +1,215 @@
+package transfer
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+)
+
+// discardTimeout bounds the removal of a staging directory after a failure. If it fails, the directory expires.
+const discardTimeout = 5 * time.Second
+
+// PutRelease stores the local directory source in a staging directory, and publishes it as a release of dst. Files that
+// the previous release has are copied on the server. If any file fails, it publishes nothing and discards the rest.
+func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string, o PutOptions) (Summary, error) {
+	if err := checkSources([]string{source}, dst); err != nil {
+		return Summary{}, err
+	}
+	if info, err := os.Stat(source); source == "-" || err == nil && !info.IsDir() {
+		return Summary{}, usagef("a release is a directory, and %s is not one", shown(source))
+	}
+	run, t := newTally(ctx)
+	defer t.stop(nil)
+	r := &publisher{dir: remoteTarget(source, dst) + "/", name: name, putter: putter{
+		c: c, o: o, tally: t, clashes: newClashes(c), hashes: new(sync.Map),
+	}}
+	items, err := r.walk(source)
+	if err != nil || t.sum.FailedFiles > 0 {
+		return t.summary(ctx), err
+	}
+	if err := r.chooseBase(run, items); err != nil {
+		return Summary{}, err
+	}
+	if r.staging, err = c.Stage(run, r.dir); err != nil {
+		return Summary{}, err
+	}
+	r.stage(run, items)
+	if t.sum.FailedFiles == 0 && run.Err() == nil {
+		var release api.Release
+		if release, err = c.Publish(run, api.PublishRequest{
+			Directory: r.dir, Name: name, From: r.staging, ExpectFiles: new(int64(len(items))),
+		}); err == nil {
+			t.sum.Release = &release
+		}
+	}
+	// After a publish this finds nothing, unless the release existed already.
+	r.discard(ctx)
+	t.sum.Receipt = nil
+	return t.summary(ctx), err
+}
+
+// publisher is the state of one PutRelease. The paths dir and staging end in "/".
+type publisher struct {
+	putter
+	dir, name, staging string
+	base               *tiercel.Client // reads the release whose files are reused; nil: none
+}
+
+// walk returns all files below source. Their targets are relative, with a leading slash.
+func (r *publisher) walk(source string) (items []local, err error) {
+	w := &walker{follow: r.o.Follow, tally: r.tally}
+	w.source(source, "", func(item local, _ error) bool {
+		if !strings.HasPrefix(item.target, "/"+releasePart+"/") {
+			items = append(items, item)
+		}
+		return len(items) <= model.MaxReleaseFiles
+	})
+	switch op := "put " + shown(source); {
+	case len(items) > model.MaxReleaseFiles:
+		return nil, model.Errorf(model.CodeTooLarge, op,
+			"a release has at most %d files; pack small files into archives, or publish the subdirectories separately",
+			model.MaxReleaseFiles)
+	case r.tally.sum.SkippedSymlinks > 0:
+		return nil, model.Errorf(model.CodeInvalidArgument, op,
+			"it contains symlinks, which the release would lack; --follow stores what they point to")
+	case len(items) == 0 && r.tally.sum.FailedFiles == 0:
+		return nil, model.Errorf(model.CodeInvalidArgument, op, "it has no files, and a release cannot be empty")
+	}
+	return items, nil
+}
+
+// chooseBase picks the release whose files are reused: the one with the same name if the command is repeated, or else
+// the current one. It rejects a name that is evidently taken before any content is sent.
+func (r *publisher) chooseBase(ctx context.Context, items []local) error {
+	list, err := r.c.Releases(ctx, r.dir)
+	if err != nil {
+		return err
+	}
+	size := int64(0)
+	for _, item := range items {
+		size += item.size
+	}
+	i := slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Name == r.name })
+	if i < 0 {
+		i = slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Current })
+	} else if same := list.Releases[i]; same.Files != int64(len(items)) || same.SizeBytes != size {
+		return model.Errorf(model.CodeConflict, "publish "+r.dir,
+			"the release %s exists with other content; choose another name", r.name)
+	}
+	if i >= 0 && !r.o.Force {
+		r.base, r.tally.sum.ReusedFrom = r.c.InRelease(list.Releases[i].ID), list.Releases[i].Name
+	}
+	return nil
+}
+
+// stage fills the staging directory. It stops at the first failure, since nothing can be published then.
+func (r *publisher) stage(ctx context.Context, items []local) {
+	r.o.Force = true // the staging directory is new
+	for i := range items {
+		items[i].target = r.staging + items[i].target[1:]
+	}
+	_ = forEach(ctx, r.o.Jobs, r.groups(each(items)), func(group []local) { // groups yields no error
+		if !r.tally.failed() {
+			r.group(ctx, r.reuse(ctx, group))
+		}
+		for range group {
+			r.o.Progress.Done()
+		}
+	})
+}
+
+// reuse copies the files that the base release has, and returns the others. After any error a file is sent instead.
+func (r *publisher) reuse(ctx context.Context, items []local) (rest []local) {
+	paths := make([]string, len(items))
+	for i, item := range items {
+		paths[i] = r.published(item)
+	}
+	var stored map[string]api.FileDetails
+	if r.base != nil {
+		stored, _ = statByPath(ctx, r.base, paths)
+	}
+	var mu sync.Mutex
+	_ = forEach(ctx, r.o.Jobs, each(items), func(item local) {
+		old := stored[r.published(item)]
+		if r.reusable(ctx, item, old) && r.base.Copy(ctx, old.Path, item.target, item.size, true) == nil {
+			r.tally.reused(item.size)
+			r.o.Progress.Moved(item.size)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		rest = append(rest, item)
+	})
+	return rest
+}
+
+// published returns the path that a staged file has in the release.
+func (r *publisher) published(item local) string { return r.dir + item.target[len(r.staging):] }
+
+// reusable records the hash of a file, and reports whether old has its content, mode, metadata and tier.
+func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetails) bool {
+	f, err := os.Open(item.name)
+	if err != nil {
+		return false
+	}
+	local, err := readContent(ctx, f)
+	if err != nil {
+		return false
+	}
+	r.hashes.Store(item.target, local.sha256)
+	if !local.resembles(old) || old.InDoubt || r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
+		return false
+	}
+	has, wanted := maps.Clone(old.Meta), maps.Clone(r.options(item.target, local.info).Meta)
+	for _, meta := range []map[string]string{has, wanted} {
+		delete(meta, tiercel.MetaModified)
+		delete(meta, metaSHA256)
+		if old.Meta[metaMode] == "" {
+			delete(meta, metaMode)
+		}
+	}
+	switch {
+	case !maps.Equal(has, wanted):
+		return false
+	case local.equals(old):
+		return true
+	}
+	// Another program has stored the file without a hash. Reading it keeps its bytes shared between the releases.
+	hash := sha256.New()
+	_, err = r.base.Get(ctx, old.Path, &streamSink{w: hash}, tiercel.Resume{}, nil)
+	return err == nil && hex.EncodeToString(hash.Sum(nil)) == local.sha256
+}
+
+// discard removes the staging directory, even if ctx is cancelled.
+func (r *publisher) discard(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
+	defer cancel()
+	if err := r.c.Discard(ctx, r.staging); err != nil && model.CodeOf(err) != model.CodeNotFound {
+		r.tally.note("the staging directory %s could not be removed; it will expire", r.staging)
+	}
+}
+
+// statByPath describes those of paths that exist.
+func statByPath(ctx context.Context, c *tiercel.Client, paths []string) (map[string]api.FileDetails, error) {
+	stored := map[string]api.FileDetails{}
+	for chunk := range slices.Chunk(paths, model.MaxListLimit) {
+		files, err := c.StatMany(ctx, chunk)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			stored[f.Path] = f
+		}
+	}
+	return stored, nil
+}

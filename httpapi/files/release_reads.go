@@ -1,0 +1,77 @@
+package files
+
+import (
+	"strings"
+	"unicode/utf8"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+// NameRelease sets the response headers that name the release that is read.
+func NameRelease(c *request.Call, r *messages.Release) {
+	c.HTTP.Response.Header.Set(api.HeaderRelease, r.Name)
+	c.HTTP.Response.Header.Set(api.HeaderReleaseID, r.Id)
+}
+
+// sendReleased answers with a file of a release. ref is a name, an id or model.LatestRelease.
+func sendReleased(c *request.Call, read fileRead, ref string) error {
+	return Releases(c).Read(c.Context(), read.path, ref, func(r *messages.Release, stored string) error {
+		err := sendStored(c, read, stored)
+		if err == nil {
+			NameRelease(c, r)
+		}
+		return err
+	})
+}
+
+// listReleased answers GET /files?release=. The cursor holds the release's id, so all pages show the same release.
+func listReleased(c *request.Call, ref string) error {
+	req, err := firstPage(c)
+	if err != nil {
+		return err
+	}
+	scope, dir := "release"+req.Delimiter, req.Prefix
+	if dir == "" {
+		return parse.BadQuery("a release is listed with its directory as the prefix, such as prefix=/models/llm/")
+	}
+	if model.CheckStoredPrefix(model.AsDirectory(dir)) == nil { // the prefix may name a directory without its slash
+		dir = model.AsDirectory(dir)
+	}
+	pinned := ref
+	if cursor := c.Params["cursor"]; cursor != "" {
+		place, err := parse.DecodeCursor(cursor, req.Tenant, req.Prefix, scope)
+		if err != nil {
+			return err
+		}
+		var found bool
+		if pinned, req.After, found = strings.Cut(place, " "); !found || !utf8.ValidString(req.After) {
+			return parse.BadQuery("the cursor is not one of this listing")
+		}
+	}
+	ctx, service := c.Context(), Releases(c)
+	r, err := service.Resolve(ctx, dir, pinned)
+	if err != nil {
+		return err
+	}
+	if ref != model.LatestRelease && ref != r.Name && ref != r.Id {
+		return parse.BadQuery("the cursor belongs to a listing of the release %s", r.Name)
+	}
+	page, err := service.ListFiles(ctx, r, req)
+	if err != nil {
+		return err
+	}
+	cursor := ""
+	if page.Next != "" {
+		cursor = parse.EncodeCursor(req.Tenant, req.Prefix, scope, r.Id+" "+page.Next)
+	}
+	c.Scratch = appendList(c.Scratch[:0], page, cursor, r)
+	c.AnswerJSON(fasthttp.StatusOK)
+	NameRelease(c, r)
+	return nil
+}

@@ -1,0 +1,196 @@
+package files
+
+import (
+	"math"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/cluster/model"
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/render"
+	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// Releases returns the service for the releases of the request's tenant.
+func Releases(c *request.Call) releases.Service {
+	return releases.Service{Store: c.Env.Gateway, Tenant: c.Tenant()}
+}
+
+func describeRelease(r *messages.Release) api.Release {
+	return api.Release{
+		Directory: r.GetDirectory(), Name: r.GetName(), ID: r.GetId(),
+		CreatedAt: render.OptionalTimestamp(r.GetCreatedUnixMs()), Files: int64(r.GetFiles()),
+		SizeBytes: int64(r.GetSizeBytes()), Digest: r.GetDigest(), Current: r.GetCurrent(), Keep: r.GetKeep(),
+	}
+}
+
+// answerRelease answers with a release if err is nil. It returns err.
+func answerRelease(c *request.Call, status int, r *messages.Release, err error) error {
+	if err != nil {
+		return err
+	}
+	return c.AnswerValueAs(status, describeRelease(r))
+}
+
+// requiredText returns a string field that must not be empty.
+func requiredText(f *parse.Fields, key string) string {
+	text := f.Text(key)
+	f.Require(text != "", "the field %q is required", key)
+	return text
+}
+
+// requireParams returns an error unless the query has a value for each key.
+func requireParams(c *request.Call, keys ...string) error {
+	for _, key := range keys {
+		if c.Params[key] == "" {
+			return parse.BadQuery("the query parameter %q is required", key)
+		}
+	}
+	return nil
+}
+
+func ifCurrent(f *parse.Fields) *string {
+	if !f.Has("if_current") {
+		return nil
+	}
+	return new(f.Text("if_current"))
+}
+
+// Publish answers POST /releases: 201 with the release, also for a repeat.
+func Publish(c *request.Call) error {
+	f := c.ReadObject("directory", "name", "from", "expect_files", "if_current", "keep")
+	p := releases.Publication{
+		Directory: requiredText(f, "directory"), Name: requiredText(f, "name"), From: f.Text("from"),
+		IfCurrent: ifCurrent(f), Keep: f.Flag("keep"),
+	}
+	f.Require(p.From != "" || !f.Has("from"), `the field "from" is empty; omit it to publish the present content`)
+	if f.Has("expect_files") {
+		p.ExpectFiles = new(f.Count("expect_files"))
+	}
+	if f.Err != nil {
+		return f.Err
+	}
+	r, err := Releases(c).Publish(c.Context(), p)
+	return answerRelease(c, fasthttp.StatusCreated, r, err)
+}
+
+// Activate answers POST /releases/activate with the release.
+func Activate(c *request.Call) error {
+	f := c.ReadObject("directory", "name", "if_current")
+	dir, name, condition := requiredText(f, "directory"), requiredText(f, "name"), ifCurrent(f)
+	if f.Err != nil {
+		return f.Err
+	}
+	r, err := Releases(c).Activate(c.Context(), dir, name, condition)
+	return answerRelease(c, fasthttp.StatusOK, r, err)
+}
+
+// KeepRelease answers POST /releases/keep with the release.
+func KeepRelease(c *request.Call) error {
+	f := c.ReadObject("directory", "name", "keep")
+	dir, name, keep := requiredText(f, "directory"), requiredText(f, "name"), f.Flag("keep")
+	if f.Require(f.Has("keep"), `the field "keep" is required: true or false`); f.Err != nil {
+		return f.Err
+	}
+	r, err := Releases(c).SetKeep(c.Context(), dir, name, keep)
+	return answerRelease(c, fasthttp.StatusOK, r, err)
+}
+
+// ListReleases answers GET /releases?directory=, newest first.
+func ListReleases(c *request.Call) error {
+	if err := requireParams(c, "directory"); err != nil {
+		return err
+	}
+	all, err := Releases(c).List(c.Context(), c.Params["directory"])
+	if err != nil {
+		return err
+	}
+	out := api.ReleaseList{Releases: []api.Release{}}
+	for _, r := range all {
+		out.Releases = append(out.Releases, describeRelease(r))
+	}
+	return c.AnswerValue(out)
+}
+
+// DeleteRelease answers DELETE /releases?directory=&name=: 204.
+func DeleteRelease(c *request.Call) error {
+	if err := requireParams(c, "directory", "name"); err != nil {
+		return err
+	}
+	if c.Params["name"] == model.LatestRelease { // a retry could delete a release that was published meanwhile
+		return parse.BadQuery("delete a release by its name, not as %q; GET /releases lists them", model.LatestRelease)
+	}
+	return c.AnswerEmpty(Releases(c).Delete(c.Context(), c.Params["directory"], c.Params["name"]))
+}
+
+// DiffReleases answers GET /releases/diff?directory=&from=&to=.
+func DiffReleases(c *request.Call) error {
+	if err := requireParams(c, "directory", "from", "to"); err != nil {
+		return err
+	}
+	d, err := Releases(c).Diff(c.Context(), c.Params["directory"], c.Params["from"], c.Params["to"])
+	if err != nil {
+		return err
+	}
+	out := api.ReleaseDiff{From: d.From.Name, To: d.To.Name, Changes: []api.ReleaseChange{}}
+	for _, e := range d.Changes {
+		out.Changes = append(out.Changes, api.ReleaseChange{Path: e.Path, Change: e.Kind, SizeBytes: int64(e.SizeBytes)})
+	}
+	return c.AnswerValue(out)
+}
+
+// Stage answers POST /releases/staging: 201 with the path of a managed staging directory.
+func Stage(c *request.Call) error {
+	f := c.ReadObject("directory")
+	dir := requiredText(f, "directory")
+	if f.Err != nil {
+		return f.Err
+	}
+	path, err := Releases(c).Stage(c.Context(), dir)
+	if err != nil {
+		return err
+	}
+	return c.AnswerValueAs(fasthttp.StatusCreated, api.Staging{Path: path})
+}
+
+// Discard answers DELETE /releases/staging?path=: 204.
+func Discard(c *request.Call) error {
+	if err := requireParams(c, "path"); err != nil {
+		return err
+	}
+	return c.AnswerEmpty(Releases(c).Discard(c.Context(), c.Params["path"]))
+}
+
+// Lease answers POST /releases/leases with a new or renewed lease.
+func Lease(c *request.Call) error {
+	f := c.ReadObject("directory", "name", "lease", "seconds")
+	dir, ref, renew := requiredText(f, "directory"), requiredText(f, "name"), f.Text("lease")
+	seconds := uint32(min(f.Count("seconds"), math.MaxUint32))
+	if f.Err != nil {
+		return f.Err
+	}
+	ctx, service := c.Context(), Releases(c)
+	lease, err := service.Lease(ctx, dir, ref, renew, seconds)
+	if model.ReasonOf(err) == model.ReasonNoRelease { // dir may be a path in the release
+		if r, missing := service.Resolve(ctx, dir, ref); missing == nil {
+			lease, err = service.Lease(ctx, r.Directory, ref, renew, seconds)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return c.AnswerValue(api.Lease{
+		Lease: lease.ID, Seconds: uint64(lease.Seconds), Release: describeRelease(lease.Release),
+	})
+}
+
+// EndLease answers DELETE /releases/leases?directory=&id=&lease=: 204.
+func EndLease(c *request.Call) error {
+	if err := requireParams(c, "directory", "id", "lease"); err != nil {
+		return err
+	}
+	return c.AnswerEmpty(Releases(c).EndLease(c.Context(), c.Params["directory"], c.Params["id"], c.Params["lease"]))
+}
