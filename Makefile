@@ -294,7 +294,8 @@ ml: ml-env
 
 # A failed installation leaves no environment. The copy of the list records what was installed.
 ml-env:
-	@if [ $(ML_ENV) = $(CURDIR)/bin/ml ] && command -v micromamba >/dev/null && ! cmp -s .ci/ml.txt bin/ml/ml.txt; then \
+	@if [ $(ML_ENV) = $(CURDIR)/bin/ml ] && command -v micromamba >/dev/null && \
+		! cmp -s .ci/ml.txt bin/ml/ml.txt; then \
 		rm -rf bin/ml; \
 		micromamba create -q -y -p $(ML_ENV) --override-channels -c conda-forge -f .ci/ml.txt && \
 			cp .ci/ml.txt bin/ml/ || rm -rf bin/ml; \

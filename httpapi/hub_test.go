@@ -183,13 +183,16 @@ func TestHub_MainStaysOneReleaseDuringALoadByTransformers(t *testing.T) {
 	w, s := withHub(t, Config{})
 	files := map[string]string{"config.json": "", "weights": ""}
 	first := s.publish(w, "v1", files)
-	cookie, _, _ := strings.Cut(w.do("HEAD", hubFiles+"main/config.json", nil, hubTransformers).header.Get("Set-Cookie"), ";")
+	begun := w.do("HEAD", hubFiles+"main/config.json", nil, hubTransformers)
+	cookie, _, _ := strings.Cut(begun.header.Get("Set-Cookie"), ";")
 	cookie = "Cookie: " + cookie
 	second := s.publish(w, "v2", files)
 	commit := func(url string, headers ...string) string {
 		return w.do("HEAD", url, nil, headers...).header.Get("X-Repo-Commit")
 	}
-	for _, url := range []string{hubFiles + "main/weights", hubFiles + "main/adapter_config.json", hubAPI + "revision/main"} {
+	for _, url := range []string{
+		hubFiles + "main/weights", hubFiles + "main/adapter_config.json", hubAPI + "revision/main",
+	} {
 		assert.Equal(t, first, commit(url, hubTransformers, cookie), url)
 		assert.Equal(t, second, commit(url, cookie), "another library in the same process")
 	}

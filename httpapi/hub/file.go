@@ -43,7 +43,7 @@ func (c call) sendFile(r *messages.Release) error {
 	if err := files.Send(c.Call, source); err != nil {
 		return err
 	}
-	h.Set("ETag", etag)
+	h.SetCanonical([]byte("ETag"), []byte(etag)) // replaces that of package files, which Set would not find
 	h.Set("Cache-Control", "no-store")
 	h.Del("Content-Encoding") // a client must save the stored bytes
 	return nil

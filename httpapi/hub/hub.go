@@ -2,8 +2,8 @@ package hub
 
 import (
 	"tiercel/cluster/model"
+	"tiercel/httpapi/files"
 	"tiercel/httpapi/request"
-	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -19,9 +19,9 @@ func (h *Hub) Serve(rc *request.Call) error {
 	if err != nil {
 		return err
 	}
-	c := call{Call: rc, target: t, releases: releases.Service{Store: rc.Env.Gateway, Tenant: rc.Tenant()}}
+	c := call{Call: rc, target: t, releases: files.Releases(rc)}
 	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
-	if t.verb == "refs" {
+	if t.resource == "refs" {
 		return c.sendRefs()
 	}
 	r, err := h.resolve(c)
@@ -34,9 +34,9 @@ func (h *Hub) Serve(rc *request.Call) error {
 	return err
 }
 
-// send answers with what the request's verb asks of a release.
+// send answers with the requested resource of a release.
 func (c call) send(r *messages.Release) error {
-	switch c.verb {
+	switch c.resource {
 	case "resolve":
 		return c.sendFile(r)
 	case "tree":
@@ -67,7 +67,7 @@ func Expect(c *request.Call) error {
 // readTarget returns what a request reads. It rejects all writes.
 func readTarget(c *request.Call) (target, error) {
 	t, err := parseTarget(string(c.Path))
-	if c.HTTP.IsGet() || c.HTTP.IsHead() || c.HTTP.IsPost() && t.verb == "paths-info" {
+	if c.HTTP.IsGet() || c.HTTP.IsHead() || c.HTTP.IsPost() && t.resource == "paths-info" {
 		return t, err
 	}
 	c.HTTP.Response.Header.Set("Allow", "GET, HEAD")

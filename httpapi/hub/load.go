@@ -36,7 +36,8 @@ func loadOf(c *request.Call, t target) (id string, begins bool) {
 	case "config.json", "tokenizer_config.json", "preprocessor_config.json", "processor_config.json":
 		return "", true
 	case "adapter_config.json":
-		if began, err := strconv.ParseInt(seconds, 10, 64); err != nil || c.Start.Sub(time.Unix(began, 0)) > adapterDelay {
+		began, err := strconv.ParseInt(seconds, 10, 64)
+		if err != nil || c.Start.Sub(time.Unix(began, 0)) > adapterDelay {
 			return "", true
 		}
 	}

@@ -93,7 +93,8 @@ func (c call) allReleases() ([]*messages.Release, error) {
 	dir := strings.TrimSuffix(c.directory(), "/")
 	if len(page.Files) == 0 {
 		return nil, notFound(c.Call, repoNotFound,
-			"the tenant %q has no directory %s; create it with: tiercel put DIR %s --release NAME", c.Tenant(), dir, dir)
+			"the tenant %q has no directory %s; create it with: tiercel put DIR %s --release NAME",
+			c.Tenant(), dir, dir)
 	}
 	return nil, c.advise("%s has files but no release; make one with: tiercel release publish %s NAME", dir, dir)
 }

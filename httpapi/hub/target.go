@@ -18,19 +18,19 @@ const mainRevision = "main"
 // target is what the path of a request names:
 //
 //	/hub[/datasets]/REPO/resolve/REVISION/PATH
-//	/hub/api/(models|datasets)/REPO[/VERB[/REVISION[/PATH]]]
+//	/hub/api/(models|datasets)/REPO[/RESOURCE[/REVISION[/PATH]]]
 //
 // REPO is "name" or "org/name".
 type target struct {
 	kind     string // "models" or "datasets"
 	repo     string
-	verb     string
+	resource string
 	revision string
 	path     string // relative to the repository; empty for its root
 }
 
-// apiVerbs are the segments that may follow a repository below /hub/api.
-var apiVerbs = []string{"revision", "tree", "paths-info", "refs", "commits", "auth-check"}
+// apiResources are the segments that may follow a repository below /hub/api.
+var apiResources = []string{"revision", "tree", "paths-info", "refs", "commits", "auth-check"}
 
 // parseTarget reads a path as it is on the wire. A revision may hold an escaped slash, so the path is split first.
 func parseTarget(raw string) (t target, err error) {
@@ -38,10 +38,10 @@ func parseTarget(raw string) (t target, err error) {
 		"%q is not served: this endpoint only reads the files of models and datasets", parse.Clip(raw))
 	rest, isAPI := strings.CutPrefix(strings.TrimPrefix(raw, Prefix), "/api/")
 	segments := strings.Split(strings.TrimPrefix(rest, "/"), "/")
-	verbs := []string{"resolve"}
-	t.kind, t.verb, t.revision = "models", "revision", mainRevision
+	resources := []string{"resolve"}
+	t.kind, t.resource, t.revision = "models", "revision", mainRevision
 	if isAPI {
-		verbs = apiVerbs
+		resources = apiResources
 	}
 	if segments[0] == "datasets" || isAPI && segments[0] == "models" {
 		t.kind, segments = segments[0], segments[1:]
@@ -50,9 +50,9 @@ func parseTarget(raw string) (t target, err error) {
 	}
 	var n int // segments of the repository
 	switch {
-	case len(segments) > 2 && slices.Contains(verbs, segments[2]):
+	case len(segments) > 2 && slices.Contains(resources, segments[2]):
 		n = 2
-	case len(segments) > 1 && slices.Contains(verbs, segments[1]):
+	case len(segments) > 1 && slices.Contains(resources, segments[1]):
 		n = 1
 	case isAPI && (len(segments) == 1 || len(segments) == 2):
 		n = len(segments)
@@ -63,7 +63,7 @@ func parseTarget(raw string) (t target, err error) {
 		return t, err
 	}
 	if len(segments) > n {
-		t.verb = segments[n]
+		t.resource = segments[n]
 	}
 	if len(segments) > n+1 {
 		if t.revision, err = decode(segments[n+1 : n+2]); err != nil {
