@@ -115,7 +115,8 @@ func batchSize(waiting []*read) int {
 	waiting = waiting[:min(len(waiting), maxReadsBatch)]
 	// it may be large, and goes alone
 	at := slices.IndexFunc(waiting, func(r *read) bool {
-		return r.item.GetLink() != nil || r.item.GetList().GetOf() >= messages.List_LIFECYCLE
+		of := r.item.GetList().GetOf()
+		return r.item.GetLink() != nil || of >= messages.List_LIFECYCLE && of != messages.List_RELEASE
 	})
 	if at < 0 {
 		return len(waiting)
@@ -127,6 +128,8 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 	switch version := g.master.GetCluster().GetClusterVersion(); {
 	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
 		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
+	case m.Of >= messages.List_RELEASES && g.checkReleases() != nil:
+		return g.checkReleases()
 	case m.Of >= messages.List_LIFECYCLE && version != 0 && version < upgrade.Pins:
 		return model.Errorf(model.CodeConflict, "lifecycle",
 			"lifecycle rules need cluster version %d; upgrade all nodes first", upgrade.Pins)
@@ -137,6 +140,15 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 		return err
 	}
 	return model.CheckStoredPrefix(m.Prefix)
+}
+
+// checkReleases returns conflict if the cluster is known to work as a version without releases.
+func (g *Gateway) checkReleases() error {
+	if version := g.master.GetCluster().GetClusterVersion(); version == 0 || version >= upgrade.Releases {
+		return nil
+	}
+	return model.Errorf(model.CodeConflict, "release",
+		"releases and renames of directories need cluster version %d; upgrade all nodes first", upgrade.Releases)
 }
 
 // flushReads requests a read index for the waiting reads, one batch at a time.

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -165,8 +166,20 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	g.admitChecked(ctx, m.Header, mutation(cmd, file.GetTenant(), file.GetPath()), err)
 }
 
-// onEditVersions changes a versioning rule, lifecycle rules, or one version of a file.
+// onEditVersions changes a versioning rule, lifecycle rules, releases, a directory's name, or one version of a file.
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
+	if change := m.GetRelease(); change != nil {
+		cmd := &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: change}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), release.CheckChange(change), g.checkReleases(),
+			checkFits("release", change))
+		return
+	}
+	if move := m.GetMoveDirectory(); move != nil {
+		cmd := &messages.Command{Kind: &messages.Command_MoveDirectory{MoveDirectory: move}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, move.Tenant, move.From, move.To), release.CheckMove(move),
+			g.checkReleases())
+		return
+	}
 	if set := m.GetLifecycle(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),

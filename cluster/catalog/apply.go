@@ -54,6 +54,9 @@ type Catalog struct {
 	damagedAt uint64 // index at which a volume last lost its only good copy; not part of the state
 	stampedAt uint64 // index of the entry that got the newest stamp; not part of the state
 
+	charges      map[uint64]*sharedCharge // those that this batch has changed
+	newestCharge uint64                   // id of the last one that this entry has made, or 0
+
 	dirty   []cachedRow
 	buf     []byte           // for encoding
 	scratch []byte           // for decoding
@@ -132,7 +135,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 
 // passed completes an entry.
 func (c *Catalog) passed(index uint64) error {
-	c.applied = index
+	c.applied, c.newestCharge = index, 0
 	c.sweep()
 	return c.halted
 }
@@ -210,6 +213,10 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.composeFile(e, k.ComposeFile)
 	case *messages.Command_ChangeVersion:
 		return c.changeVersion(e, k.ChangeVersion)
+	case *messages.Command_ChangeRelease:
+		return c.changeRelease(e, k.ChangeRelease)
+	case *messages.Command_MoveDirectory:
+		return c.moveDirectory(e, k.MoveDirectory)
 	case *messages.Command_Expire:
 		return c.expire(e, k.Expire)
 	case *messages.Command_StageExtents:

@@ -35,6 +35,7 @@ const (
 	prefixDeadline    = "d/"
 	prefixSchedule    = "k/"
 	prefixShare       = "M/"
+	prefixCharge      = "G/" // followed by the id and the tenant
 	prefixScan        = "z/"
 	prefixEvent       = "y/"
 	prefixRecovered   = "q/" // dropped volumes of which a recovery may still find a copy

@@ -80,7 +80,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 			c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", prefix+rest)
 		}
 	case prefixManifest, prefixIdempotency, prefixAge, prefixNull, prefixLinked:
-	case prefixShare, prefixReference, prefixDeadline, prefixSchedule:
+	case prefixCharge, prefixShare, prefixReference, prefixDeadline, prefixSchedule:
 	case prefixScan:
 		c.scans++
 	case prefixLifecycle:

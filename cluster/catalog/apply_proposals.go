@@ -15,7 +15,7 @@ func RefuseProposal(cmd *messages.Command) string {
 		*messages.Command_MoveFile, *messages.Command_ComposeFile,
 		*messages.Command_StageExtents, *messages.Command_CommitUpload, *messages.Command_AbortUpload,
 		*messages.Command_SetVersioning, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
-		*messages.Command_SetLifecycle:
+		*messages.Command_SetLifecycle, *messages.Command_ChangeRelease, *messages.Command_MoveDirectory:
 	case nil:
 		return "the master knows no command of this kind; upgrade its node, or ask with one that it knows"
 	default:

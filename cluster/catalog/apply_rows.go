@@ -47,7 +47,7 @@ func (c *Catalog) flush() {
 		}
 	}
 	clear(c.dirty)
-	c.dirty = c.dirty[:0]
+	c.dirty, c.charges = c.dirty[:0], nil
 	if c.expiryChanged {
 		c.expiryChanged = false
 		c.setRow(keyExpiry, c.expiry)
@@ -91,6 +91,8 @@ func (c *Catalog) derive(key, before, after string) {
 	if strings.HasPrefix(key, prefixFile) {
 		if c.schedule(key); after == "" {
 			c.scheduleWaiting(key)
+		} else if c.inStaging(key) {
+			c.renewStaging(key)
 		}
 	}
 }

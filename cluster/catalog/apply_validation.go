@@ -9,17 +9,21 @@ import (
 	"unicode/utf8"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // checkName refuses a tenant or path that is not canonical, because a stored file must remain possible to list, recover
-// and delete.
+// and delete. It also guards the rows of releases: every command that changes a file by its path calls it.
 func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 	if checkOwner(tenant) != nil {
 		return refuse("bad_tenant")
 	}
 	if model.CheckStoredPath(path) != nil || len(path) > model.MaxPathBytes && !c.since(model.LongPathsSince) {
 		return refuse("bad_path")
+	}
+	if isReleaseRow(path) && c.since(upgrade.Releases) {
+		return refuse("release_row")
 	}
 	return nil
 }

@@ -11,7 +11,9 @@
 //   - Apply is pure: the same entries on the same state give the same rows and the same hash, however they are
 //     batched. It uses no clock, no random numbers, no map order and no default that is not in the log. Sentences for
 //     people are not part of the state: a refusal is stored as a reason with its facts.
-//   - A tenant's usage is the sum of its files. A volume's live bytes are the sum of the distinct records to which file
+//   - A tenant's usage is the sum of its files and shared charges.
+//   - The files of a release have its digest.
+//   - A volume's live bytes are the sum of the distinct records to which file
 //     and manifest rows refer, and each such reference has a reference row.
 //   - A manifest belongs to one upload, to one garbage row, or to as many files as its share row counts.
 //   - One entry does a bounded amount of work, however large the file is that it deletes or replaces.
@@ -33,20 +35,23 @@
 //	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
 //	worker     jobs                                   which workers exist, their states, and the jobs that move data
 //	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
-//	file       extents list                           whether a put, move or delete succeeds; what a listing returns
+//	file       directory extents list                 whether a put, move or delete succeeds; what a listing returns
 //	upload     compose                                how staged extents or parts become one file
 //	version    gaps list locks rules timeline         which old versions are kept or locked, and which of them were
 //	           timestamps                             current at a given time
+//	release    content expiry leases publish read     how a directory is published, and how long its releases and
+//	           staging                                staging directories stay
 //	lifecycle  deadlines eviction expiry expiry_v4    when files, versions and uploads expire or are evicted
 //	space      compaction compaction_v4 garbage pins  which records are live, and when a volume may be dropped
 //	           records tiers
-//	tenant     charges quotas survey                  what a file is charged, and whether it fits its tenant's quota
+//	tenant     charges quotas shares survey           what a file is charged, and whether it fits its tenant's quota
 //	link       dates feed read receive                which changes are sent to a linked cluster, or accepted from it
 //	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
-//	verify     rows                                   whether the state keeps the invariants above
+//	verify     releases rows                          whether the state keeps the invariants above
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,
+// cluster/release (the layout of releases),
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
 // cluster/settings (which settings are shares), cluster/upgrade (which version brought what), messages and store/kv.
 // Its tests also import cluster/affected.

@@ -44,11 +44,11 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	}
 	key := fileKey(file.Tenant, file.Path)
 	old := c.fileAt(key)
-	if refused := c.checkReplace(file, old, quota.Usage{}); refused != nil {
-		return refused
-	}
 	if put.Shares != nil {
 		return c.putShared(e, put, old)
+	}
+	if refused := c.checkReplace(file, old, quota.Usage{}); refused != nil {
+		return refused
 	}
 	held, refused := c.checkExtents(put.Extents, file.Tier)
 	if refused != nil {
@@ -67,10 +67,18 @@ func (c *Catalog) putFile(e entry, put *messages.PutFile) *messages.CommandResul
 	return c.replaceFile(e, file, key, old, row)
 }
 
-// putShared stores a copy that refers to the records of its source. The caller has checked what it replaces.
+// putShared stores a copy that refers to the records of its source. A staged copy of a published file also shares
+// its charge.
 func (c *Catalog) putShared(e entry, put *messages.PutFile, old *messages.FileRow) *messages.CommandResult {
 	file := put.File
 	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
+	charge, saved := uint64(0), quota.Usage{}
+	if c.inStaging(file.Path) && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
+		charge, saved.Bytes = source.SharedCharge, quota.Charge(c.cluster, file.Tier, file.SizeBytes)
+	}
+	if refused := c.checkReplace(file, old, saved); refused != nil {
+		return refused
+	}
 	switch {
 	case source == nil || source.DeleteMarker || source.Tier != file.Tier || source.SizeBytes != file.SizeBytes ||
 		source.Crc32C != file.Crc32C:
@@ -80,6 +88,7 @@ func (c *Catalog) putShared(e entry, put *messages.PutFile, old *messages.FileRo
 	}
 	row := c.newRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
+	row.SharedCharge = charge
 	c.share(row, e.index)
 	return c.replaceFile(e, file, fileKey(file.Tenant, file.Path), old, row)
 }
@@ -139,13 +148,21 @@ func (c *Catalog) moveFile(e entry, move *messages.MoveFile) *messages.CommandRe
 	if old != nil && !move.Overwrite {
 		return refuse("target_exists", "current_version", decimal(old.Version))
 	}
+	if refused := c.checkQuota(move.Tenant, c.chargeForMove(move, row, old)); refused != nil {
+		return refused
+	}
+	return c.relocate(e, move, row, old)
+}
+
+// relocate carries out a checked move of row onto old, which may be nil.
+func (c *Catalog) relocate(e entry, move *messages.MoveFile, row, old *messages.FileRow) *messages.CommandResult {
 	if c.ruleFor(move.Tenant, move.From) != nil || c.ruleFor(move.Tenant, move.To) != nil {
 		return c.moveVersioned(e, move, row, old)
 	}
 	c.renew(row, e.index)
-	c.remove(from)
+	c.remove(fileKey(move.Tenant, move.From))
 	c.noteRemoval(e, move.Tenant)
-	c.setRow(to, row)
+	c.setRow(fileKey(move.Tenant, move.To), row)
 	if old != nil {
 		c.releaseFile(old)
 		c.charge(move.Tenant, nil, old)
@@ -182,7 +199,7 @@ func (c *Catalog) checkReplace(
 	case file.LinkStamp == nil: // the metadata stays, and so does its charge
 		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(c.cluster, file.Meta)
 	}
-	return c.checkQuota(file.Tenant, more.Minus(quota.Charged(old)))
+	return c.checkQuota(file.Tenant, more.Minus(c.charged(old)))
 }
 
 // newRow returns a row with the file's attributes. The next call uses the same memory.
@@ -246,7 +263,7 @@ func (c *Catalog) setFile(
 func (c *Catalog) charge(name string, row, old *messages.FileRow) {
 	cached := c.tenantOf(name)
 	t := cached.row
-	t.UsedBytes += quota.Charged(row).Bytes - quota.Charged(old).Bytes
+	t.UsedBytes += quota.Charged(row).Bytes - quota.Charged(old).Bytes - c.countShares(row, old)
 	if row != nil {
 		t.Files++
 		c.useOf(name).add(row.Tier, 1, int64(row.SizeBytes))

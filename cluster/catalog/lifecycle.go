@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -53,7 +54,9 @@ func (c *Catalog) storeRules(tenant, prefix string, rules lifecycle.Rules) bool 
 	if c.lifecycle[tenant] = rules; len(rules) == 0 {
 		delete(c.lifecycle, tenant)
 	}
-	for _, paths := range []string{prefix, oldBegin + prefix, model.UploadsDir} {
+	for _, paths := range []string{
+		prefix, oldBegin + prefix, model.UploadsDir, model.StagingRecordsDir, release.Below(prefix),
+	} {
 		c.scan(fileKey(tenant, paths))
 	}
 	return true

@@ -6,6 +6,7 @@ import (
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -35,6 +36,9 @@ func (c *Catalog) due(at uint64) bool { return at != 0 && at <= c.expiry.Running
 
 // planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
 func (c *Catalog) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
+	if isReleaseRow(path) || c.inStaging(path) && !model.InRecordsDir(path) {
+		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
+	}
 	born := int64(row.AgesFromMs)
 	if x := c.expiry; born == 0 && x.UpgradedUnixMs != 0 {
 		born = int64(x.UpgradedMs)
@@ -82,7 +86,11 @@ func deadlines(p lifecycle.Plan) (keys string) {
 
 // scheduled reports whether a file row may have deadlines, or need some.
 func (c *Catalog) scheduled(tenant, path string) bool {
-	return c.since(upgrade.Pins) && (c.scans > 0 || c.lifecycle[tenant] != nil || model.InRecordsDir(path))
+	if place, _ := release.Parse(path); place.Kind == release.KindFile {
+		return false
+	}
+	return c.since(upgrade.Pins) && (c.scans > 0 || c.lifecycle[tenant] != nil || model.InRecordsDir(path)) ||
+		c.inStaging(path)
 }
 
 // schedule replaces the deadlines of the file row at a key by those of its present plan.
@@ -109,8 +117,8 @@ func (c *Catalog) schedule(key string) {
 	}
 }
 
-// scheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload for its
-// record, and a delete marker for the versions that it hides.
+// scheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload and staged
+// files for their record, and a delete marker for the versions that it hides.
 func (c *Catalog) scheduleWaiting(key string) {
 	tenant, path := SplitFileKey(key[len(prefixFile):])
 	if !c.scheduled(tenant, path) {
@@ -118,6 +126,9 @@ func (c *Catalog) scheduleWaiting(key string) {
 	}
 	if id, isRecord := strings.CutPrefix(path, model.UploadsDir); isRecord {
 		c.scan(fileKey(tenant, model.PartsDir+id+"/"))
+	}
+	if staging, isRecord := strings.CutPrefix(path, model.StagingRecordsDir); isRecord {
+		c.scan(fileKey(tenant, "/"+staging+"/"))
 	}
 	if prefix := oldPrefix(tenant, path); strings.HasPrefix(key, prefix) {
 		if oldest := c.lastBefore(prefix, key); oldest != "" {

@@ -110,7 +110,7 @@ func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResu
 // expireRows removes files, old versions and uploads whose time has come.
 func (c *Catalog) expireRows(e entry) {
 	gaps := map[string][]*gap{}
-	for range expiryRowsPerEntry {
+	for rows := 0; rows < expiryRowsPerEntry; rows++ {
 		key, _ := c.seek(dueRemove)
 		at, owner, _ := parseDeadline(key, dueRemove)
 		if !c.due(at) {
@@ -129,6 +129,8 @@ func (c *Catalog) expireRows(e entry) {
 			}
 			gaps[tenant] = append(gaps[tenant], gapOf(path, row))
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
+		case model.InReleasesDir(path):
+			rows += c.expireRelease(e, tenant, path)
 		case model.InRecordsDir(path):
 			c.noteRemoval(e, tenant)
 			c.dropRow(tenant, path, row)

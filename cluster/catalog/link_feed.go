@@ -56,6 +56,8 @@ func (c *Catalog) pathsOf(cmd *messages.Command, file *messages.FileAttributes) 
 		return k.DeleteFile.GetTenant(), []string{k.DeleteFile.GetPath()}
 	case *messages.Command_MoveFile:
 		return k.MoveFile.GetTenant(), []string{k.MoveFile.GetTo(), k.MoveFile.GetFrom()}
+	case *messages.Command_ChangeRelease, *messages.Command_MoveDirectory:
+		return c.releasePaths(cmd)
 	case *messages.Command_ChangeVersion:
 		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
 		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {

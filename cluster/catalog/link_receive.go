@@ -46,10 +46,10 @@ func (c *Catalog) checkRoom(
 	l *linkEnd, incoming, local *messages.LinkEntry, charge quota.Usage,
 ) *messages.CommandResult {
 	if link.HasContent(local.Row, incoming) && c.changesInPlace(local.Row, incoming) {
-		return c.checkQuota(l.row.Scope.Tenant, charge.Minus(quota.Charged(local.Row)))
+		return c.checkQuota(l.row.Scope.Tenant, charge.Minus(c.charged(local.Row)))
 	}
 	if link.Conflicts(incoming, local) {
-		charge = charge.Plus(quota.Charged(local.Row))
+		charge = charge.Plus(c.charged(local.Row))
 	}
 	return c.checkQuota(l.row.Scope.Tenant, charge.Minus(c.freedBy(l.row.Scope.Tenant, local.Path, local.Row)))
 }

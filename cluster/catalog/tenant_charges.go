@@ -25,11 +25,25 @@ func (c *Catalog) chargeFor(file *messages.FileAttributes) quota.Usage {
 	return quota.Usage{Bytes: bytes, Files: 1}
 }
 
-// chargeForCopy returns what the result of copyOf will be charged.
+// chargeForCopy returns what the result of copyOf will be charged, at most.
 func (c *Catalog) chargeForCopy(row *messages.FileRow) quota.Usage {
-	charge := quota.Charged(row)
+	charge := c.charged(row)
 	charge.Bytes += quota.ChargeMeta(c.cluster, row.Meta) - int64(row.ChargedMetaBytes)
 	return charge
+}
+
+// chargeForMove returns by how much the move of source onto target, which may be nil, raises the usage.
+func (c *Catalog) chargeForMove(move *messages.MoveFile, source, target *messages.FileRow) quota.Usage {
+	tenant := move.Tenant
+	if c.ruleFor(tenant, move.From) == nil && c.ruleFor(tenant, move.To) == nil {
+		return quota.Usage{}.Minus(c.charged(target))
+	}
+	freed := c.freedBy(tenant, move.From, source).Plus(c.freedBy(tenant, move.To, target))
+	more := c.chargeForCopy(source).Minus(freed)
+	if c.ruleFor(tenant, move.From) != nil {
+		more.Files++ // the delete marker
+	}
+	return more
 }
 
 // chargeMeta records in a row what its metadata counts.

@@ -102,7 +102,7 @@ func (c *Catalog) Limited() []string { return slices.Sorted(maps.Keys(c.limited)
 func (c *Catalog) Raises(tenant, path string, fileTier uint32, size uint64) (row *messages.TenantRow, more int64) {
 	row, _ = c.Tenant(tenant)
 	current := c.fileAt(fileKey(tenant, path))
-	freed := max(quota.Charged(current).Bytes, c.freedBy(tenant, path, current).Bytes)
+	freed := max(c.charged(current).Bytes, c.freedBy(tenant, path, current).Bytes)
 	return row, quota.Charge(c.cluster, fileTier, size) - freed
 }
 

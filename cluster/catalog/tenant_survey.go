@@ -25,7 +25,7 @@ type survey struct {
 
 // BeginSurvey starts a survey.
 func (c *Catalog) BeginSurvey() {
-	c.survey = &survey{at: prefixFile, moved: c.applied, sums: make(map[string]*messages.TenantRow)}
+	c.survey = &survey{at: prefixCharge, moved: c.applied, sums: make(map[string]*messages.TenantRow)}
 }
 
 // Survey reads the next rows. ok is false if no survey is in progress.
@@ -35,25 +35,35 @@ func (c *Catalog) Survey(rows int) (done, ok bool) {
 		return false, false
 	}
 	s.moved = c.applied
+	if s.at < prefixFile {
+		if !s.read(c, prefixCharge, &rows) {
+			return false, c.halted == nil
+		}
+		s.at = prefixFile
+	}
+	return s.read(c, prefixFile, &rows), c.halted == nil
+}
+
+// read adds the next rows with a key prefix, and reports whether it has reached their end.
+func (s *survey) read(c *Catalog, prefix string, rows *int) (done bool) {
 	done = true
 	c.ix.Ascend(s.at, func(key, value string) bool {
-		rest, isFile := strings.CutPrefix(key, prefixFile)
-		if !isFile {
+		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
 		if key == s.at { // it was added before
 			return true
 		}
-		if rows <= 0 {
+		if *rows <= 0 {
 			done = false
 			return false
 		}
-		rows--
+		*rows--
 		s.at = key
-		s.count(c, rest, value, 1)
+		s.count(c, key, value, 1)
 		return true
 	})
-	return done, c.halted == nil
+	return done
 }
 
 // SurveyResult ends a survey. It returns the numbers of tenants and files, without the system's own, and the tenants
@@ -108,23 +118,26 @@ func (c *Catalog) surveyed(key, before, after string) {
 		c.survey = nil
 		return
 	}
-	rest, isFile := strings.CutPrefix(key, prefixFile)
-	if !isFile || key > s.at {
+	if key > s.at || !strings.HasPrefix(key, prefixFile) && !strings.HasPrefix(key, prefixCharge) {
 		return
 	}
 	if before != "" {
-		s.count(c, rest, before, -1)
+		s.count(c, key, before, -1)
 	}
 	if after != "" {
-		s.count(c, rest, after, 1)
+		s.count(c, key, after, 1)
 	}
 }
 
-// count adds the row of a file to the sums, or subtracts it.
-func (s *survey) count(c *Catalog, rest, value string, sign int64) {
-	tenant, _, _ := strings.Cut(rest, "\x00")
+// count adds the row of a file or of a shared charge to the sums, or subtracts it.
+func (s *survey) count(c *Catalog, key, value string, sign int64) {
+	if charge := (&messages.SharedChargeRow{}); strings.HasPrefix(key, prefixCharge) && c.decode(key, value, charge) {
+		sum(s.sums, key[len(idKey(prefixCharge, 0)):]).UsedBytes += sign * charge.Bytes
+		return
+	}
+	tenant, _, _ := strings.Cut(key[len(prefixFile):], "\x00")
 	row := &messages.FileRow{}
-	if !c.decode(prefixFile+rest, value, row) {
+	if !c.decode(key, value, row) {
 		return
 	}
 	t := sum(s.sums, tenant)

@@ -26,6 +26,7 @@ func (c *Catalog) Verify() []string {
 		usage:     map[string]*messages.TenantRow{},
 		manifests: map[uint64]*manifestAudit{},
 		ages:      map[string]string{},
+		shares:    map[string]int64{},
 	}
 	if c.halted != nil {
 		a.problem("the catalog has stopped: %v", c.halted)
@@ -39,6 +40,7 @@ func (c *Catalog) Verify() []string {
 	}
 	a.volumes()
 	a.tenants()
+	a.sharedCharges()
 	a.eachManifest()
 	a.uploads()
 	a.sessions()
@@ -62,6 +64,7 @@ type audit struct {
 	usage     map[string]*messages.TenantRow // recomputed
 	manifests map[uint64]*manifestAudit
 	ages      map[string]string // age rows not matched yet, by key
+	shares    map[string]int64  // rows that a shared charge counts, less those seen
 
 	records map[record]bool // of the indexed rows
 	// Reference rows and deadline rows that other rows call for, less those seen.

@@ -53,6 +53,8 @@ func (a *audit) row(key, value string) {
 	case prefixShare:
 		id, _ := parseHex(rest, 16)
 		sum(a.manifests, id)
+	case prefixCharge:
+		a.chargeRow(key, rest, value)
 	case prefixReference:
 		a.references--
 	case prefixDeadline:
@@ -98,6 +100,12 @@ func (a *audit) fileRow(key, rest, value string) {
 		return
 	}
 	a.versionRow(key, tenant, path, row)
+	if model.InReleasesDir(path) {
+		a.releaseRow(key, tenant, path, row)
+	}
+	if row.SharedCharge != 0 {
+		a.shares[idKey(prefixCharge, row.SharedCharge)+tenant]--
+	}
 	if row.Lock != nil && (a.c.lockRuleFor(tenant, path) == nil || !enabled(a.c.ruleFor(tenant, path))) {
 		a.problem("file %q has a lock, but its directory has no object lock or does not keep versions", key)
 	}

@@ -81,7 +81,7 @@ func (c *Catalog) displaced(tenant, path string, current *messages.FileRow) *mes
 // freedBy returns the quota that a write or delete frees. A path without a current file frees no row: a new current
 // file must fit, because it can add a delete marker later.
 func (c *Catalog) freedBy(tenant, path string, current *messages.FileRow) quota.Usage {
-	freed := quota.Charged(c.displaced(tenant, path, current))
+	freed := c.charged(c.displaced(tenant, path, current))
 	if current == nil {
 		freed.Files = 0
 	}
@@ -191,21 +191,8 @@ func (c *Catalog) moveVersioned(
 	e entry, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
 	tenant := move.Tenant
-	freed := c.freedBy(tenant, move.From, source).Plus(c.freedBy(tenant, move.To, target))
-	more := c.chargeForCopy(source).Minus(freed)
-	if c.ruleFor(tenant, move.From) != nil {
-		more.Files++ // the delete marker
-	}
-	if refused := c.checkQuota(tenant, more); refused != nil {
-		return refused
-	}
 	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source, e.index))
-	if c.ruleFor(tenant, move.From) != nil {
-		c.markDeleted(e, tenant, move.From, source)
-	} else {
-		c.noteRemoval(e, tenant)
-		c.dropRow(tenant, move.From, source)
-	}
+	c.removeFile(e, tenant, move.From, source)
 	return res
 }
 

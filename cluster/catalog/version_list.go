@@ -21,6 +21,8 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	reply := &messages.ListReply{}
 	h := history{c: c, m: m, reply: reply, groups: lister{prefix: m.Prefix, delimiter: m.Delimiter}}
 	switch {
+	case m.Of >= messages.List_RELEASES:
+		return c.releasePage(m)
 	case m.Of >= messages.List_LIFECYCLE:
 		return c.lifecyclePage(m)
 	case m.Of == messages.List_RULES:

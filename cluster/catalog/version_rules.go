@@ -17,7 +17,7 @@ import (
 // ruleFor returns the versioning rule that applies to a path or a prefix, or nil.
 func (c *Catalog) ruleFor(tenant, path string) *messages.VersioningRow {
 	rules := c.rules[tenant]
-	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) {
+	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) || c.inStaging(path) {
 		return nil
 	}
 	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
@@ -53,7 +53,7 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	case model.CheckTenant(tenant) != nil:
 		return refuse("bad_tenant")
 	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil ||
-		strings.HasPrefix(prefix, model.RecordsDir):
+		strings.HasPrefix(prefix, model.RecordsDir) || c.inStaging(prefix) && set.State != 0:
 		return refuse("bad_prefix")
 	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
 		return badField("state")

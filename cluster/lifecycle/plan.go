@@ -48,6 +48,7 @@ func (r Rules) For(path string) (a Actions) {
 			continue
 		}
 		a.ExpireSeconds, a.Evict = cmp.Or(rule.ExpireAfterSeconds, a.ExpireSeconds), a.Evict || rule.Evict
+		a.KeepReleases = cmp.Or(rule.KeepReleases, a.KeepReleases)
 		if rule.MoveToTier != 0 {
 			a.Tier, a.MoveSeconds = rule.MoveToTier, rule.MoveAfterSeconds
 		}
@@ -58,7 +59,7 @@ func (r Rules) For(path string) (a Actions) {
 // Actions has the fields of a LifecycleRule as they apply to one path.
 type Actions struct {
 	ExpireSeconds, MoveSeconds, KeepSeconds, AbortSeconds uint64
-	Tier                                                  uint32
+	Tier, KeepReleases                                    uint32
 	Evict, RemoveMarkers                                  bool
 }
 

@@ -35,7 +35,7 @@ func replaces(set *messages.SetLifecycle, rule *messages.LifecycleRule) bool {
 // Acts reports whether a rule sets any action.
 func Acts(r *messages.LifecycleRule) bool {
 	return r.ExpireAfterSeconds != 0 || r.MoveToTier != 0 || r.Evict || r.KeepVersionsSeconds != nil ||
-		r.RemoveDeleteMarkers || r.AbortUploadsAfterSeconds != 0
+		r.RemoveDeleteMarkers || r.AbortUploadsAfterSeconds != 0 || r.KeepReleases != 0
 }
 
 // BadField returns the first invalid field of a change, and what it must be. The field is "" if there is none.
@@ -58,6 +58,8 @@ func BadField(set *messages.SetLifecycle) (field, mustBe string) {
 		case max(r.ExpireAfterSeconds, r.MoveAfterSeconds, r.GetKeepVersionsSeconds(), r.AbortUploadsAfterSeconds) >
 			model.MaxKeepSeconds:
 			return "age", "at most 100 years"
+		case r.KeepReleases > model.MaxReleases:
+			return "keep_releases", fmt.Sprintf("at most %d", model.MaxReleases)
 		case len(r.Source) > model.MaxRuleSourceBytes:
 			return "source", fmt.Sprintf("at most %d bytes", model.MaxRuleSourceBytes)
 		}

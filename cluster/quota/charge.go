@@ -54,6 +54,9 @@ func Charged(row *messages.FileRow) Usage {
 	if row == nil {
 		return Usage{}
 	}
+	if row.SharedCharge != 0 { // a SharedChargeRow has the rest
+		return Usage{Bytes: int64(row.ChargedMetaBytes), Files: 1}
+	}
 	return Usage{Bytes: int64(cmp.Or(row.ChargedBytes, row.SizeBytes) + row.ChargedMetaBytes), Files: 1}
 }
 

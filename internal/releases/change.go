@@ -79,7 +79,7 @@ type Lease struct {
 }
 
 // Lease takes a lease, or renews the lease `renew`. To renew, ref should be the release's id. 0 seconds mean
-// model.DefaultLeaseSeconds. A lease that has expired is taken again, unless the release was deleted. The error is
+// model.DefaultLeaseSeconds. A lease that has expired is taken again, unless the release is gone. The error is
 // overloaded (leases_full) if the release has too many leases.
 func (s Service) Lease(ctx context.Context, dir, ref, renew string, seconds uint32) (Lease, error) {
 	m := &messages.ChangeRelease{Name: ref, LeaseSeconds: cmp.Or(seconds, model.DefaultLeaseSeconds)}

@@ -81,7 +81,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 	switch cmd.Kind.(type) {
 	case *messages.Command_PutFile, *messages.Command_CommitUpload, *messages.Command_DeleteFile,
-		*messages.Command_MoveFile,
+		*messages.Command_MoveFile, *messages.Command_MoveDirectory, *messages.Command_ChangeRelease,
 		*messages.Command_ComposeFile, *messages.Command_ChangeVersion, *messages.Command_ChangeLink,
 		*messages.Command_Evict:
 		return c.Cluster.GetTerm() != c.cfg.Term

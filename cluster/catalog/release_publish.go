@@ -1,0 +1,136 @@
+package catalog
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// publish makes a release of staged files, or of a directory's present content. It does all or nothing.
+func (c *Catalog) publish(e entry, m *messages.ChangeRelease) *messages.CommandResult {
+	tenant, dir := m.Tenant, m.Directory
+	source, refused := c.contentOf(tenant, cmp.Or(m.From, dir), model.MaxReleaseFiles)
+	if refused != nil {
+		return refused
+	}
+	r := release.Describe(dir, m.Name, source.files)
+	if m.From != "" {
+		r.Staged = release.Hash(m.From)
+	}
+	missing := c.checkStaged(tenant, source)
+	if known := c.findRelease(tenant, dir, m.Name); known != nil {
+		return c.publishAgain(e, m, known, r, source, missing)
+	}
+	if refused := cmp.Or(missing, checkCount(m, r), c.checkCurrent(m), c.checkPublished(tenant, r, source)); refused != nil {
+		return refused
+	}
+	change, refused := c.planContent(tenant, dir, source.files)
+	if refused != nil {
+		return refused
+	}
+	if refused := c.checkQuota(tenant, quota.Usage{Files: change.rows + c.rowsToPublish(m, r, source)}); refused != nil {
+		return refused
+	}
+	r.Keep, r.CreatedUnixMs, r.Order = m.Keep, e.cmd.ProposedUnixMs, 1
+	if all := c.Releases(tenant, dir); len(all) > 0 {
+		r.Order = all[0].Order + 1
+	}
+	c.dropReleaseFiles(tenant, r) // of a deleted release with the same id
+	stored := release.FilesDir(dir, r.Id)
+	for _, f := range change.files {
+		row := f.row
+		if f.unchanged {
+			row = f.plain
+		}
+		if c.shareCharge(e, tenant, row) && f.unchanged {
+			c.setRow(fileKey(tenant, dir+f.path), row)
+		}
+		c.addVersion(e, tenant, stored+f.path, nil, c.sharedCopy(e, row))
+	}
+	c.replaceContent(e, tenant, change)
+	if m.From != "" {
+		c.removeStaged(e, tenant, source)
+	}
+	c.storeRecord(e, tenant, r)
+	c.setCurrent(e, tenant, dir, r.Name)
+	c.noteRemoval(e, tenant)
+	r.Current = true
+	return &messages.CommandResult{Version: e.index, Created: true, Release: r}
+}
+
+// publishAgain answers a command for a name that exists. r describes the files that the command has found, and missing
+// is the result of checkStaged.
+func (c *Catalog) publishAgain(
+	e entry, m *messages.ChangeRelease, known, r *messages.Release, source content, missing *messages.CommandResult,
+) *messages.CommandResult {
+	consumed := missing != nil && m.From != "" && known.Staged == r.Staged
+	if !consumed && (missing != nil || known.Digest != r.Digest) {
+		return refuse(model.ReasonReleaseExists, "release", m.Name)
+	}
+	if refused := checkCount(m, known); refused != nil {
+		return refused
+	}
+	if !consumed && m.From != "" {
+		c.removeStaged(e, m.Tenant, source)
+		known.Staged = r.Staged // so that a retry of this command succeeds, too
+		c.storeRecord(e, m.Tenant, known)
+	}
+	return &messages.CommandResult{Version: e.index, Release: known}
+}
+
+func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {
+	if m.ExpectFiles == nil || *m.ExpectFiles == r.Files {
+		return nil
+	}
+	return refuse(model.ReasonExpectFiles, "files", decimal(r.Files), "expected", decimal(*m.ExpectFiles))
+}
+
+// checkPublished refuses a release for which the directory has no room, or with a file that is less durable than the
+// tier of its path.
+func (c *Catalog) checkPublished(tenant string, r *messages.Release, source content) *messages.CommandResult {
+	releases := 0
+	c.ascend(fileKey(tenant, release.IDPath(r.Directory, "")), func(id, _ string) bool {
+		if id != r.Id {
+			releases++
+		}
+		return true
+	})
+	if releases >= model.MaxReleases {
+		return refuse(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases))
+	}
+	tiers, room := tier.NewTable(c.cluster.Tiers), model.MaxStoredPathBytes-len(release.FilesDir(r.Directory, r.Id))
+	for _, f := range source.files {
+		if len(f.Path) > room {
+			return refuse("long_path", "path", source.dir+f.Path)
+		}
+		if want := tiers.For(r.Directory + f.Path); f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 {
+			return refuse(model.ReasonStagedTier, "path", source.dir+f.Path, "tier", decimal(uint64(f.Row.Tier)),
+				"directory", r.Directory, "needs_tier", decimal(uint64(want)))
+		}
+	}
+	return nil
+}
+
+// rowsToPublish returns how many file rows publishing adds outside of the directory's content.
+func (c *Catalog) rowsToPublish(m *messages.ChangeRelease, r *messages.Release, source content) int64 {
+	rows := int64(r.Files) + 2 // the record and the id row
+	if !c.exists(fileKey(m.Tenant, release.CurrentPath(r.Directory))) {
+		rows++
+	}
+	if m.From == "" {
+		return rows
+	}
+	for _, f := range slices.Concat(source.files, source.markers) {
+		rows += c.rowsToRemove(m.Tenant, source.dir+f.Path, f.Row)
+	}
+	if release.StagingDir(m.From) == m.From {
+		rows--
+	}
+	return rows
+}
