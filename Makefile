@@ -286,7 +286,7 @@ ML_TESTS ?= tests/ml
 ml: ml-env
 	@if [ -x $(ML_ENV)/bin/pytest ]; then \
 		$(MAKE) --no-print-directory build && cd clients/python && \
-			TIERCEL_BIN=$(CURDIR)/bin/tiercel TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
+			TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
 			$(ML_ENV)/bin/pytest -q -p no:cacheprovider $(ML_TESTS); \
 	else \
 		echo "AI tools: NOT RUN, they need micromamba and the conda-forge packages of .ci/ml.txt"; \

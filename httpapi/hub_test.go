@@ -23,7 +23,7 @@ const (
 	hubRepo         = "/models/o/n/"
 	hubFiles        = "http://tiercel/hub/o/n/resolve/"
 	hubAPI          = "http://tiercel/hub/api/models/o/n/"
-	hubTransformers = "User-Agent: transformers/5.0"
+	hubTransformers = "User-Agent: unknown/None; hf_hub/1.32.0; transformers/5.17.0"
 )
 
 // hubStore is a gateway in which the default tenant has releases of hubRepo. The newest is current.

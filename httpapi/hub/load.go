@@ -1,7 +1,6 @@
 package hub
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"path"
@@ -28,7 +27,7 @@ const (
 // a load. begins reports whether it is the first.
 func loadOf(c *request.Call, t target) (id string, begins bool) {
 	// Other clients resolve "main" once, or expect the current release.
-	if t.revision != mainRevision || !bytes.HasPrefix(c.HTTP.UserAgent(), []byte("transformers/")) {
+	if t.revision != mainRevision || !strings.Contains(" "+string(c.HTTP.UserAgent()), " transformers/") {
 		return "", false
 	}
 	id, seconds, _ := strings.Cut(string(c.HTTP.Request.Header.Cookie(loadCookie)), ".")

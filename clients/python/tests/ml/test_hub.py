@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import subprocess
+import threading
 import urllib.parse
 from unittest import mock
 
@@ -79,11 +80,12 @@ def store(tmp_path_factory):
 @contextlib.contextmanager
 def watching(before=lambda count: None):
     """Yields the requests of the libraries as they are sent. before gets the number of earlier ones."""
-    seen = []
+    seen, lock = [], threading.Lock()
 
     def hook(request):
-        before(len(seen))
-        seen.append(f"{request.method} {request.url.path}")
+        with lock:
+            before(len(seen))
+            seen.append(f"{request.method} {request.url.path}")
 
     hooks = hf.get_session().event_hooks["request"]
     hooks.append(hook)
@@ -150,6 +152,14 @@ def test_files_are_listed_and_downloaded(store, tmp_path, repo):
     assert read_tree(hf.snapshot_download(repo, revision="v1")) == files
     hf.snapshot_download(repo, revision="v1", local_dir=tmp_path)
     assert {path: (tmp_path / path).read_bytes() for path in files} == files
+
+
+def test_a_listing_has_all_pages(store):
+    files = {f"d{i % 2}/{i}": b"" for i in range(1003)}
+    store.publish("/models/acme/many", "v1", files)
+    with watching() as requests:
+        assert [e.path for e in hf.list_repo_tree("acme/many", recursive=True)] == sorted(["d0", "d1", *files])
+    assert len(requests) == 2
 
 
 def test_only_changed_files_are_downloaded(store):
