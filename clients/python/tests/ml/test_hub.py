@@ -159,7 +159,7 @@ def test_a_listing_has_all_pages(store):
     store.publish("/models/acme/many", "v1", files)
     with watching() as requests:
         assert [e.path for e in hf.list_repo_tree("acme/many", recursive=True)] == sorted(["d0", "d1", *files])
-    assert len(requests) == 2
+    assert sum("/tree/" in r for r in requests) == 2
 
 
 def test_only_changed_files_are_downloaded(store):
