@@ -7,7 +7,7 @@ import (
 	"tiercel/messages"
 )
 
-// masterError is what the master answers when it is not nil.
+// errNoMaster is the error of a request that no master answered.
 var errNoMaster = model.Errorf(model.CodeNoMaster, "ask the master", "no master answered within the time allowed")
 
 func fakeWorkers() []*messages.WorkerInfo {

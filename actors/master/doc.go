@@ -8,6 +8,7 @@
 //   - compaction empties volumes that are mostly deleted content
 //   - quotas manages the limits of tenants
 //   - archive keeps checkpoints and a journal of the catalog in volumes, and prepares backups
+//   - link supervises the driver of each link to another cluster
 //
 // They do not import each other: they exchange messages, and actors/master.go puts them together. None of them owns
 // anything durable. Their decisions go through the log (propose), and a new master starts from the catalog.

@@ -53,7 +53,7 @@ func allFired(t *testing.T, kinds []Fault, fired map[string]int, seeds uint64) {
 	}
 }
 
-// replayLog shows what the actors log when TIERCEL_LOG is set.
+// mustFaults returns all kinds of faults for a cluster of that many nodes.
 func mustFaults(nodes int) []Fault {
 	out, err := FaultsNamed(nil, nodes)
 	if err != nil {
@@ -101,6 +101,7 @@ func replayCluster(seed uint64) string {
 		seed)
 }
 
+// replayLog shows what the actors log when TIERCEL_LOG is set.
 func replayLog() *slog.Logger {
 	if os.Getenv("TIERCEL_LOG") == "" {
 		return nil

@@ -3,7 +3,7 @@
 // statuses, and wires the rest together; it decides nothing about data.
 //
 // Exit status: 0 done, 1 failed, 2 wrong usage. Results go to standard output,
-// everything else to standard error, a failure a failure in the form of --output.
+// everything else to standard error. Errors are printed in the form that --output selects.
 //
 // Read first: root.go, which lists the packages of internal/command, one for each group of --help. A command's file
 // is named after the command. internal/cli holds what the commands share.

@@ -16,7 +16,7 @@ import (
 // knownMethods bounds the label method. The first stands for all that are not listed.
 var knownMethods = [...]string{"any", "GET", "PUT", "HEAD", "POST", "DELETE"}
 
-// MethodIndex returns the index of the request's method in KnownMethods.
+// MethodIndex returns the index of the request's method in knownMethods.
 func MethodIndex(ctx *fasthttp.RequestCtx) int {
 	return max(0, slices.Index(knownMethods[:], string(ctx.Method())))
 }
