@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -72,7 +71,7 @@ func (g *Gateway) onForward(ctx *runtime.Context, m messages.Headed, kind *messa
 func (g *Gateway) sendForward(ctx *runtime.Context, f *forward) {
 	if g.master.GetReady() && f.sent == nil {
 		f.sent = g.master
-		ctx.Request(g.onMasterNode(ctx, cmp.Or(masterPaths[f.kind.To], messages.MembershipPath)), f.msg)
+		ctx.Request(g.onMasterNode(ctx, masterPaths[f.kind.To]), f.msg)
 	}
 }
 
@@ -143,8 +142,9 @@ func (g *Gateway) refuseForward(ctx *runtime.Context, f *forward, err error) {
 	ctx.Send(f.from, f.kind.Refusal(&messages.Header{Request: f.request}, messages.FromError(err)))
 }
 
-// masterPaths has the actors that take requests of operators. Membership takes all other requests.
+// masterPaths has the actors that take requests of operators.
 var masterPaths = map[messages.MasterActor]string{
+	messages.MasterActor_TO_MEMBERSHIP:  messages.MembershipPath,
 	messages.MasterActor_TO_REPAIR:      messages.RepairPath,
 	messages.MasterActor_TO_COORDINATOR: messages.CoordinatorPath,
 	messages.MasterActor_TO_QUOTAS:      messages.QuotasPath,

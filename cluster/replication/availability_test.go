@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-func TestStandingOf_TellsAVolumeThatNobodyCanReadNowFromOneThatNobodyEverWill(t *testing.T) {
+func TestAvailabilityOf_DistinguishesStrandedVolumesFromLostOnes(t *testing.T) {
 	gap := func(r *messages.VolumeRow) { r.Lost = []*messages.LostRange{{From: 1, To: 2}} }
 	open := func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN }
 	emptied := func(r *messages.VolumeRow) { r.State, r.LiveBytes = messages.VolumeState_RETIRING, 0 }
