@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -107,6 +109,7 @@ type redoing struct {
 	generation uint64   // of the cluster, for paths under LostFound
 	done       Redone
 	named      []string
+	releases   []string                    // what the lost part did to releases, for named
 	copied     map[*messages.LostFile]bool // files that were renamed, and are stored under the new name
 	noRoom     error                       // why the last of the waiting files did not fit
 	waiting    []*messages.FileRow         // files that did not fit
@@ -221,6 +224,17 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	}
 	count := &r.done.Created
 	again := r.gap.Store(f.Row, now, sure)
+	if model.IsReleaseRow(f.Path) {
+		if place, _ := release.Parse(f.Path); place.Kind != release.KindFile {
+			r.noteRecord(f, now)
+			return nil
+		}
+		if again == archive.Leave {
+			req.SameContent, req.Placed = true, model.Tier(now.GetTier())
+		} else {
+			again = archive.Aside // a release is never assembled file by file
+		}
+	}
 	switch again {
 	case archive.Leave:
 		if !archive.Identical(now, f.Row.SizeBytes, f.Row.Crc32C) {
@@ -237,8 +251,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
 		count = &r.done.Replaced
 	case archive.Aside:
-		req.Path, req.Meta =
-			archive.LostPath(r.generation, f.Path, r.part.From, f.Row.Version, 0), archive.LostMeta(f.Path, 0)
+		was := release.UserPath(f.Path)
+		req.Path, req.Meta = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0), archive.LostMeta(was, 0)
 		count = &r.done.Aside
 		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
 			return err // an earlier call has stored it
@@ -263,6 +277,25 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	default:
 		return unlessLinked(err)
 	}
+}
+
+// noteRecord tells operators of a release that was published, changed or activated in the lost part. It is not done
+// again, because that would replace what clients have stored in its directory since.
+func (r *redoing) noteRecord(f *messages.LostFile, now *messages.FileRow) {
+	place, _ := release.Parse(f.Path)
+	name, note := f.Row.Meta[release.MetaName], ""
+	switch {
+	case f.Row.Version < r.part.From, now != nil && maps.Equal(now.Meta, f.Row.Meta):
+		return
+	case place.Kind == release.KindCurrent:
+		note = fmt.Sprintf("the current release was %q", name)
+	case place.Kind == release.KindName:
+		note = fmt.Sprintf("the release %s was published or changed; if it is missing, its files are under %s",
+			name, archive.LostFound)
+	default:
+		return
+	}
+	r.releases = append(r.releases, fmt.Sprintf("%s of tenant %s: %s", place.Directory, f.Tenant, note))
 }
 
 // readable reports whether the cluster has the content of its file. Compaction may have moved the content in the lost

@@ -22,7 +22,7 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 	if model.CheckStoredPath(path) != nil || len(path) > model.MaxPathBytes && !c.since(model.LongPathsSince) {
 		return refuse("bad_path")
 	}
-	if isReleaseRow(path) && c.since(upgrade.Releases) {
+	if model.IsReleaseRow(path) && c.since(upgrade.Releases) {
 		return refuse("release_row")
 	}
 	return nil
@@ -30,7 +30,7 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 
 // checkAttributes refuses a file with attributes that a row must not have.
 func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messages.CommandResult {
-	if refused := c.checkName(file.GetTenant(), file.GetPath()); refused != nil {
+	if refused := c.checkName(file.GetTenant(), file.GetPath()); refused != nil && !c.refills(e, file) {
 		return refused
 	}
 	if file.SizeBytes > model.MaxContentBytes {

@@ -36,7 +36,7 @@ func (c *Catalog) due(at uint64) bool { return at != 0 && at <= c.expiry.Running
 
 // planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
 func (c *Catalog) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
-	if isReleaseRow(path) || c.inStaging(path) && !model.InRecordsDir(path) {
+	if model.IsReleaseRow(path) || c.inStaging(path) && !model.InRecordsDir(path) {
 		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
 	}
 	born := int64(row.AgesFromMs)

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"strings"
-
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
@@ -142,7 +140,12 @@ func (c *Catalog) dropReleaseFiles(tenant string, r *messages.Release) {
 	}
 }
 
-// isReleaseRow reports whether only the commands of releases may change the row at a path.
-func isReleaseRow(path string) bool {
-	return model.InReleasesDir(path) || strings.HasPrefix(path, model.StagingRecordsDir)
+// refills reports whether a write only gives a file of a release another copy of its content, in its tier. A node that
+// replays lost changes does that if compaction had moved the content. No request of a client has this condition there.
+func (c *Catalog) refills(e entry, file *messages.FileAttributes) bool {
+	if place, _ := release.Parse(file.GetPath()); place.Kind != release.KindFile || e.cmd.GetComposeFile() != nil {
+		return false
+	}
+	old := c.fileAt(fileKey(file.Tenant, file.Path))
+	return file.LinkStamp == nil && sameContent(file, old) && file.Tier == old.Tier && file.ContentType == old.ContentType
 }

@@ -47,6 +47,11 @@ const (
 // InReleasesDir reports whether a path or a prefix is inside ReleasesDir.
 func InReleasesDir(path string) bool { return strings.HasPrefix(path, ReleasesDir) }
 
+// IsReleaseRow reports whether only the commands of releases may change the row at a path.
+func IsReleaseRow(path string) bool {
+	return InReleasesDir(path) || strings.HasPrefix(path, StagingRecordsDir)
+}
+
 // InStaging reports whether a path or a prefix is below a directory named StagingSegment.
 func InStaging(path string) bool { return strings.Contains(path, "/"+StagingSegment+"/") }
 
