@@ -34,7 +34,7 @@ const (
 	ChangeRelease_LEASE              ChangeRelease_Action = 5 // the result's id is the lease
 	ChangeRelease_END_LEASE          ChangeRelease_Action = 6
 	ChangeRelease_STAGE              ChangeRelease_Action = 7 // creates a managed staging directory: the result's detail "path"
-	ChangeRelease_DISCARD            ChangeRelease_Action = 8 // removes the managed staging directory `from`. The result's id is not 0 if files are left
+	ChangeRelease_DISCARD            ChangeRelease_Action = 8 // removes the staging directory `from`. The result's id is not 0 if files are left
 )
 
 // Enum value maps for ChangeRelease_Action.
@@ -277,7 +277,7 @@ func (x *ReleaseLease) GetEndsMs() uint64 {
 }
 
 // charge row: G/<tenant>\0<id 16 hex>. The quota charge of content that file rows share through releases. It ends with
-// the last row whose FileRow.shared_charge names it.
+// the last row whose FileRow.shared_charge refers to it.
 type SharedChargeRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rows          uint64                 `protobuf:"varint,1,opt,name=rows,proto3" json:"rows,omitempty"`

@@ -252,7 +252,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		count = &r.done.Replaced
 	case archive.Aside:
 		was := release.UserPath(f.Path)
-		req.Path, req.Meta = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0), archive.LostMeta(was, 0)
+		req.Path = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0)
+		req.Meta = archive.LostMeta(was, 0)
 		count = &r.done.Aside
 		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
 			return err // an earlier call has stored it

@@ -22,7 +22,8 @@ func TestRedo_ChangesNoReleaseAndKeepsTheFilesOfALostOne(t *testing.T) {
 		deleted[0]: {Version: 50, SizeBytes: 9}, deleted[1]: {Version: 50},
 	}}
 	r := &redoing{cluster: c, part: &messages.LostPart{From: 100}, gap: archive.Gap{From: 100, Common: 100}}
-	for _, path := range []string{release.FilesDir("/m/", strings.Repeat("b", 40)) + "w", release.NamePath("/m/", "new")} {
+	published := []string{release.FilesDir("/m/", strings.Repeat("b", 40)) + "w", release.NamePath("/m/", "new")}
+	for _, path := range published {
 		row := &messages.FileRow{Version: 120, Meta: map[string]string{release.MetaName: "new"}}
 		require.NoError(t, r.store(t.Context(), &messages.LostFile{Tenant: "t", Path: path, Row: row}, true,
 			func(req *model.PutRequest) error {

@@ -147,5 +147,6 @@ func (c *Catalog) refills(e entry, file *messages.FileAttributes) bool {
 		return false
 	}
 	old := c.fileAt(fileKey(file.Tenant, file.Path))
-	return file.LinkStamp == nil && sameContent(file, old) && file.Tier == old.Tier && file.ContentType == old.ContentType
+	return file.LinkStamp == nil && sameContent(file, old) && file.Tier == old.Tier &&
+		file.ContentType == old.ContentType
 }

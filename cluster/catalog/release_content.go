@@ -68,7 +68,9 @@ type plannedFile struct {
 }
 
 // planContent compares a directory with the files of a release. It changes nothing.
-func (c *Catalog) planContent(tenant, dir string, files []*messages.ListedFile) (contentChange, *messages.CommandResult) {
+func (c *Catalog) planContent(
+	tenant, dir string, files []*messages.ListedFile,
+) (contentChange, *messages.CommandResult) {
 	present, refused := c.contentOf(tenant, dir, maxReplacedFiles)
 	change, plain := contentChange{dir: dir}, present.files
 	for _, f := range files {

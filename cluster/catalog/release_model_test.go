@@ -94,11 +94,12 @@ func (m *releaseModel) step() {
 	case 4, 5:
 		cmd = changeRelease(messages.ChangeRelease_ACTIVATE, dir, name)
 	case 6:
-		cmd = changeRelease(pickOne(m, messages.ChangeRelease_DELETE, messages.ChangeRelease_LEASE), dir, name, leaseOf(0, 20))
+		action := pickOne(m, messages.ChangeRelease_DELETE, messages.ChangeRelease_LEASE)
+		cmd = changeRelease(action, dir, name, leaseOf(0, 20))
 	case 7:
 		_, files := m.used()
-		cmd = pickOne(m, setQuota("default", m.usedBytes()), limitFiles(files+3), removeQuota("default"), limitFiles(1e6),
-			removeQuota("default"), limitFiles(1e6), m.expire(15*time.Second), m.expire(15*time.Second))
+		cmd = pickOne(m, setQuota("default", m.usedBytes()), limitFiles(files+3), removeQuota("default"),
+			removeQuota("default"), limitFiles(1e6), limitFiles(1e6), m.expire(15*time.Second), m.expire(15*time.Second))
 	default:
 		cmd = m.fileCommand()
 	}

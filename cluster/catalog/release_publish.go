@@ -27,14 +27,16 @@ func (c *Catalog) publish(e entry, m *messages.ChangeRelease) *messages.CommandR
 	if known := c.findRelease(tenant, dir, m.Name); known != nil {
 		return c.publishAgain(e, m, known, r, source, missing)
 	}
-	if refused := cmp.Or(missing, checkCount(m, r), c.checkCurrent(m), c.checkPublished(tenant, r, source)); refused != nil {
+	refused = cmp.Or(missing, checkCount(m, r), c.checkCurrent(m), c.checkPublished(tenant, r, source))
+	if refused != nil {
 		return refused
 	}
 	change, refused := c.planContent(tenant, dir, source.files)
 	if refused != nil {
 		return refused
 	}
-	if refused := c.checkQuota(tenant, quota.Usage{Files: change.rows + c.rowsToPublish(m, r, source)}); refused != nil {
+	more := quota.Usage{Files: change.rows + c.rowsToPublish(m, r, source)}
+	if refused := c.checkQuota(tenant, more); refused != nil {
 		return refused
 	}
 	r.Keep, r.CreatedUnixMs, r.Order = m.Keep, e.cmd.ProposedUnixMs, 1

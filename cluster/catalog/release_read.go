@@ -111,7 +111,8 @@ func (c *Catalog) listRelease(m *messages.List, r *messages.Release, reply *mess
 	if !strings.HasPrefix(prefix, r.Directory) || after == "" && m.After > r.Directory {
 		return
 	}
-	reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, release.FilePath(r, prefix), m.Delimiter, after, int(m.Limit))
+	prefix = release.FilePath(r, prefix)
+	reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, prefix, m.Delimiter, after, int(m.Limit))
 	for _, f := range reply.Files {
 		f.Path = release.UserPath(f.Path)
 	}

@@ -85,7 +85,8 @@ func (c *Catalog) renewStaging(key string) {
 		return
 	}
 	recordKey := fileKey(tenant, release.StagingRecord(staging))
-	if record, stored := c.fileAt(recordKey), c.fileAt(key).GetAgesFromMs(); record != nil && record.AgesFromMs < stored {
+	record, stored := c.fileAt(recordKey), c.fileAt(key).GetAgesFromMs()
+	if record != nil && record.AgesFromMs < stored {
 		record.AgesFromMs = stored
 		c.setRow(recordKey, record)
 	}

@@ -67,7 +67,9 @@ func (r *rig) releaseNames() (names []string) {
 }
 
 func (r *rig) releaseFiles(dir, ref string) *messages.ListReply {
-	return r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE_FILES, ReleaseDirectory: dir, Release: ref})
+	return r.c.Page(&messages.List{
+		Tenant: "default", Of: messages.List_RELEASE_FILES, ReleaseDirectory: dir, Release: ref,
+	})
 }
 
 func (r *rig) refusesFor(reason string, cmd *messages.Command) {
@@ -174,7 +176,8 @@ func TestKeepReleases_SparesTheNewestTheCurrentAndTheMarked(t *testing.T) {
 	for _, name := range []string{"e", "d", "c", "b", "a"} {
 		r.published(name, 1)
 	}
-	r.mustDo(changeRelease(messages.ChangeRelease_SET_KEEP, llm, "e", func(m *messages.ChangeRelease) { m.Keep = true }))
+	keep := func(m *messages.ChangeRelease) { m.Keep = true }
+	r.mustDo(changeRelease(messages.ChangeRelease_SET_KEEP, llm, "e", keep))
 	r.mustDo(changeRelease(messages.ChangeRelease_ACTIVATE, llm, "d"))
 	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/m/l", KeepReleases: 2}))
 	r.pass(time.Second)

@@ -9,7 +9,7 @@ import (
 )
 
 // A published file, its rows in releases, and the versions that activation makes of it are charged once. The charge is
-// in a row of its own, which counts the file rows that name it and ends with the last one.
+// in a separate row, which counts the file rows that refer to it and ends with the last one.
 
 // sharedCharge caches a charge row until the end of the batch.
 type sharedCharge struct {

@@ -74,8 +74,8 @@ func CheckReleaseName(name string) error {
 	}
 	switch {
 	case name == "" || len(name) > MaxReleaseNameBytes || strings.ContainsFunc(name, foreign):
-		return Errorf(CodeInvalidArgument, op, `the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`,
-			MaxReleaseNameBytes)
+		return Errorf(CodeInvalidArgument, op,
+			`the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`, MaxReleaseNameBytes)
 	case name == LatestRelease || name == "main" || name == "." || name == ".." || IsReleaseID(strings.ToLower(name)):
 		return Errorf(CodeInvalidArgument, op,
 			`%q cannot be the name of a release: "latest", "main", ".", ".." and 40 hex digits are reserved`, name)

@@ -73,7 +73,9 @@ const readAttempts = 8
 // Read resolves ref for a file, and calls read with the release and the file's StoredPath. read may return not_found
 // only if it has had no effect. If the release was deleted meanwhile, Read resolves ref again, so a not_found without
 // model.ReasonNoRelease means that the release has no such file.
-func (s Service) Read(ctx context.Context, path, ref string, read func(r *messages.Release, stored string) error) error {
+func (s Service) Read(
+	ctx context.Context, path, ref string, read func(r *messages.Release, stored string) error,
+) error {
 	for range readAttempts {
 		r, err := s.Resolve(ctx, path, ref)
 		if err != nil {
@@ -150,24 +152,26 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	if d.To, now, err = s.withFiles(ctx, dir, to); err != nil {
 		return Difference{}, err
 	}
-	note := func(files []*messages.ListedFile, others []*messages.ListedFile, missing, differing string) {
-		for _, f := range files {
-			i, found := slices.BinarySearchFunc(others, f.Path, func(o *messages.ListedFile, path string) int {
-				return strings.Compare(o.Path, path)
-			})
-			kind := missing
-			if found {
-				if kind = differing; others[i].Row.SizeBytes == f.Row.SizeBytes && others[i].Row.Crc32C == f.Row.Crc32C {
-					kind = ""
-				}
-			}
-			if kind != "" {
-				d.Changes = append(d.Changes, Change{f.Path[len(d.To.Directory):], kind, f.Row.SizeBytes})
-			}
+	before := make(map[string]*messages.FileRow, len(old))
+	for _, f := range old {
+		before[f.Path] = f.Row
+	}
+	note := func(f *messages.ListedFile, kind string) {
+		d.Changes = append(d.Changes, Change{strings.TrimPrefix(f.Path, d.To.Directory), kind, f.Row.SizeBytes})
+	}
+	for _, f := range now {
+		if was := before[f.Path]; was == nil {
+			note(f, Added)
+		} else if was.SizeBytes != f.Row.SizeBytes || was.Crc32C != f.Row.Crc32C {
+			note(f, Changed)
+		}
+		delete(before, f.Path)
+	}
+	for _, f := range old {
+		if before[f.Path] != nil {
+			note(f, Removed)
 		}
 	}
-	note(now, old, Added, Changed)
-	note(old, now, Removed, "")
 	slices.SortFunc(d.Changes, func(a, b Change) int { return cmp.Compare(a.Path, b.Path) })
 	return d, nil
 }

@@ -1,0 +1,73 @@
+package releases
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// shelf has the releases of /m/. The id of each is its name.
+type shelf struct {
+	Store
+	latest string
+	files  map[string][]*messages.ListedFile
+}
+
+func (s *shelf) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	name := req.Release
+	if name == model.LatestRelease {
+		name = s.latest
+	}
+	if s.files[name] == nil {
+		return nil, model.Errorf(model.CodeNotFound, "list", "gone").With(model.DetailReason, model.ReasonNoRelease)
+	}
+	return &messages.ListReply{
+		Releases: []*messages.Release{{Directory: "/m/", Name: name, Id: name}}, Files: s.files[name],
+	}, nil
+}
+
+func newShelf() *shelf {
+	file := func(name string, size uint64, crc uint32) *messages.ListedFile {
+		return &messages.ListedFile{Path: "/m/" + name, Row: &messages.FileRow{SizeBytes: size, Crc32C: crc}}
+	}
+	return &shelf{latest: "old", files: map[string][]*messages.ListedFile{
+		"old": {file("a", 1, 1), file("b", 2, 1), file("same", 3, 1)},
+		"new": {file("a", 1, 2), file("c", 4, 1), file("same", 3, 1)},
+	}}
+}
+
+func TestRead_TellsADeletedReleaseFromAMissingFile(t *testing.T) {
+	for _, c := range []struct {
+		ref, path, reason string
+		deleted           bool
+		code              model.Code
+	}{
+		{ref: "old", path: "/m/none", code: model.CodeNotFound},
+		{ref: "old", path: "/m/a", deleted: true, code: model.CodeNotFound, reason: model.ReasonNoRelease},
+		{ref: model.LatestRelease, path: "/m/a", deleted: true},
+	} {
+		store := newShelf()
+		err := Service{Store: store}.Read(t.Context(), c.path, c.ref, func(r *messages.Release, _ string) error {
+			if r.Name == "new" {
+				return nil
+			}
+			if c.deleted {
+				store.latest, store.files["old"] = "new", nil
+			}
+			return model.Errorf(model.CodeNotFound, "stat", "no file")
+		})
+		assert.Equal(t, c.code, model.CodeOf(err), "%+v", c)
+		assert.Equal(t, c.reason, model.ReasonOf(err), "%+v", c)
+	}
+}
+
+func TestDiff_ListsChangesByPath(t *testing.T) {
+	d, err := Service{Store: newShelf()}.Diff(t.Context(), "/m", "old", "new")
+	require.NoError(t, err)
+	assert.Equal(t, []Change{{"a", Changed, 1}, {"b", Removed, 2}, {"c", Added, 4}}, d.Changes)
+}
