@@ -83,8 +83,8 @@ func TestReleasesDir_CannotBeReachedByPath(t *testing.T) {
 	} {
 		assert.Equal(t, 400, w.do(c[0], storageURL+c[1], strings.NewReader(c[2])).status, c)
 	}
-	for _, query := range []string{"prefix=/.s3/&limit=2", "prefix=/.s3/&delimiter=/", "prefix=/.s3/rel", "prefix=/.s"} {
-		assert.NotContains(t, string(w.get("?"+query).body), "releases", query)
+	for _, query := range []string{"/.s3/&limit=2", "/.s3/&delimiter=/", "/.s3/rel", "/.s"} {
+		assert.NotContains(t, string(w.get("?prefix="+query).body), "releases", query)
 	}
 	assert.Contains(t, string(w.get("?prefix=/.s3/&limit=2").body), "/.s3/uploads/u")
 }

@@ -19,6 +19,9 @@
 // A Writer stores many small files quickly, and Gather reads them. UploadFile and BeginUpload store a large file in
 // parts, and resume after a crash.
 //
+// Stage and Publish replace a directory atomically with a named release. HoldRelease and InRelease read one release,
+// whatever is published or deleted meanwhile.
+//
 // Answers are types of tiercel/httpapi/api; KeepRaw gives their JSON, too. Errors are a
 // *model.Error of tiercel/cluster/model, and model.CodeOf returns their code, such as
 // model.CodeNotFound.

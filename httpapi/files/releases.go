@@ -137,7 +137,8 @@ func DiffReleases(c *request.Call) error {
 	}
 	out := api.ReleaseDiff{From: d.From.Name, To: d.To.Name, Changes: []api.ReleaseChange{}}
 	for _, e := range d.Changes {
-		out.Changes = append(out.Changes, api.ReleaseChange{Path: e.Path, Change: e.Kind, SizeBytes: int64(e.SizeBytes)})
+		out.Changes = append(out.Changes,
+			api.ReleaseChange{Path: e.Path, Change: e.Kind, SizeBytes: int64(e.SizeBytes)})
 	}
 	return c.AnswerValue(out)
 }

@@ -37,7 +37,8 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
 		if !isCopy && !o.Recursive && strings.HasSuffix(c.Args[0], "/") {
 			to := strings.TrimSuffix(c.Args[1], "/") + "/"
 			moved, err := c.Conn.MoveDirectory(c.Context(), c.Args[0], to, o.Overwrite)
-			return c.Result(moved, err, "moved %s from %s to %s\n", cli.Count(moved.Files, "file"), moved.From, moved.To)
+			return c.Result(moved, err, "moved %s from %s to %s\n",
+				cli.Count(moved.Files, "file"), moved.From, moved.To)
 		}
 		o.Jobs = c.Jobs
 		sum, err := transfer.Relocate(c.Context(), c.Conn, c.Args[0], c.Args[1], o)

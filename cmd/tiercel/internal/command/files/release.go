@@ -191,8 +191,8 @@ progress complete. The plain files of PATH stay, even if it is the current relea
 			}
 			return c.Result(r, err, "deleted %s\n", releaseText(r))
 		}
-		return model.Errorf(model.CodeNotFound, "release rm", "%s has no release named %q; see 'tiercel release ls %[1]s'",
-			c.Args[0], c.Args[1])
+		return model.Errorf(model.CodeNotFound, "release rm",
+			"%s has no release named %q; see 'tiercel release ls %[1]s'", c.Args[0], c.Args[1])
 	})
 }
 
