@@ -19,6 +19,7 @@ func TestLifecycleSet_KeepsTheTimeForOldVersionsUnlessItIsGiven(t *testing.T) {
 	for line, want := range map[string]string{
 		"/a --expire-after 1h":               `"prefix":"/a/","expire_after_seconds":3600,"keep_versions_seconds":7200`,
 		"/a --evict --keep-versions inherit": `"prefix":"/a/","evict":true`,
+		"/a --keep-releases 3":               `"prefix":"/a/","keep_releases":3,"keep_versions_seconds":7200`,
 		"/a --keep-versions forever":         `"prefix":"/a/","keep_versions_seconds":0`,
 		"/a* --to-tier 3 --after 1d":         `"prefix":"/a","move_to_tier":3,"move_after_seconds":86400`,
 	} {
@@ -27,7 +28,8 @@ func TestLifecycleSet_KeepsTheTimeForOldVersionsUnlessItIsGiven(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"/a": "give an action", "a --evict": "must start with /", "/a --after 1d": "needs --to-tier",
-		"/a --to-tier 0": "is not 1, 2 or 3", "/a --evict --expire-after=": "not a duration",
+		"/a --evict --keep-releases 0": "must be from 1",
+		"/a --to-tier 0":               "is not 1, 2 or 3", "/a --evict --expire-after=": "not a duration",
 	} {
 		o := c.run(strings.Fields("lifecycle set " + line)...)
 		assert.Equal(t, cli.ExitUsage, o.status, line)

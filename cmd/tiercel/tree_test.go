@@ -82,7 +82,8 @@ func TestTree_EveryCommandThatPrintsAResultTakesOutputJSON(t *testing.T) {
 	// one word for a pipe, or they only list their subcommands.
 	without := []string{"tiercel server", "tiercel dev", "tiercel config example",
 		"tiercel license issue", "tiercel license keygen", "tiercel token hash", "tiercel license", "tiercel token",
-		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start"}
+		"tiercel key", "tiercel certs", "tiercel dev stop", "tiercel dev kill", "tiercel dev start",
+		"tiercel release"}
 	for _, c := range tree(t) {
 		path := c.CommandPath()
 		if !c.Runnable() || strings.HasPrefix(path, "tiercel completion") || slices.Contains(without, path) {

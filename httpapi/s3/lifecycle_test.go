@@ -76,6 +76,7 @@ func TestLifecycle_WhatS3CannotExpressSurvives(t *testing.T) {
 	rule := func(expireAfter uint64) *messages.LifecycleRule {
 		return &messages.LifecycleRule{
 			Prefix: "/pail/", ExpireAfterSeconds: expireAfter, Evict: true, MoveToTier: 1, MoveAfterSeconds: 5,
+			KeepReleases:        3,
 			KeepVersionsSeconds: new(uint64(0)),
 		}
 	}

@@ -26,6 +26,7 @@ var clientWords = strings.NewReplacer(
 	"Options.AllowStale", "--allow-stale", "look with List", "look with tiercel ls",
 	"/cluster/workers lists them", "'tiercel workers' lists them",
 	"/cluster/jobs lists them", "'tiercel jobs' lists them",
+	"ask for overwrite", "add --overwrite",
 	"leave X-Tenant-ID out", "leave --tenant (or TIERCEL_TENANT) out",
 )
 

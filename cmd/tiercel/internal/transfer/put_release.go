@@ -50,6 +50,7 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 			Directory: r.dir, Name: name, From: r.staging, ExpectFiles: new(int64(len(items))),
 		}); err == nil {
 			t.sum.Release = &release
+			ctx = context.WithoutCancel(ctx) // an interruption comes too late now
 		}
 	}
 	// After a publish this finds nothing, unless the release existed already.
@@ -63,6 +64,7 @@ type publisher struct {
 	putter
 	dir, name, staging string
 	base               *tiercel.Client // reads the release whose files are reused; nil: none
+	repeat             bool            // base has the name of the new release
 }
 
 // walk returns all files below source. Their targets are relative, with a leading slash.
@@ -100,16 +102,20 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 		size += item.size
 	}
 	i := slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Name == r.name })
-	if i < 0 {
+	if r.repeat = i >= 0; !r.repeat {
 		i = slices.IndexFunc(list.Releases, func(e api.Release) bool { return e.Current })
 	} else if same := list.Releases[i]; same.Files != int64(len(items)) || same.SizeBytes != size {
-		return model.Errorf(model.CodeConflict, "publish "+r.dir,
-			"the release %s exists with other content; choose another name", r.name)
+		return r.nameTaken()
 	}
-	if i >= 0 && !r.o.Force {
+	if r.repeat || i >= 0 && !r.o.Force {
 		r.base, r.tally.sum.ReusedFrom = r.c.InRelease(list.Releases[i].ID), list.Releases[i].Name
 	}
 	return nil
+}
+
+func (r *publisher) nameTaken() error {
+	return model.Errorf(model.CodeConflict, "publish "+r.dir,
+		"the release %s exists with other content; choose another name", r.name)
 }
 
 // stage fills the staging directory. It stops at the first failure, since nothing can be published then.
@@ -167,6 +173,11 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 		return false
 	}
 	r.hashes.Store(item.target, local.sha256)
+	hash, hashed := old.Meta[metaSHA256]
+	if r.repeat && hashed && hash != local.sha256 { // the server compares only sizes and CRCs
+		r.tally.fail(item.name, r.nameTaken())
+		r.tally.stop(nil)
+	}
 	if !local.resembles(old) || old.InDoubt || r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
 		return false
 	}
@@ -181,21 +192,30 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 	switch {
 	case !maps.Equal(has, wanted):
 		return false
-	case local.equals(old):
-		return true
+	case hashed || local.equals(old):
+		return local.equals(old)
 	}
 	// Another program has stored the file without a hash. Reading it keeps its bytes shared between the releases.
-	hash := sha256.New()
-	_, err = r.base.Get(ctx, old.Path, &streamSink{w: hash}, tiercel.Resume{}, nil)
-	return err == nil && hex.EncodeToString(hash.Sum(nil)) == local.sha256
+	sum := sha256.New()
+	_, err = r.base.Get(ctx, old.Path, &streamSink{w: sum}, tiercel.Resume{}, nil)
+	return err == nil && hex.EncodeToString(sum.Sum(nil)) == local.sha256
 }
 
-// discard removes the staging directory, even if ctx is cancelled.
+// discard removes the staging directory and the unfinished uploads into it, even if ctx is cancelled.
 func (r *publisher) discard(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
 	defer cancel()
 	if err := r.c.Discard(ctx, r.staging); err != nil && model.CodeOf(err) != model.CodeNotFound {
 		r.tally.note("the staging directory %s could not be removed; it will expire", r.staging)
+		return
+	}
+	if r.tally.sum.Release != nil {
+		return
+	}
+	for u, err := range r.c.Uploads(ctx) {
+		if err == nil && strings.HasPrefix(u.Path, r.staging) {
+			_ = r.c.AbortUpload(ctx, u.UploadID) // it only frees the space before the upload expires
+		}
 	}
 }
 
