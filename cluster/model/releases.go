@@ -47,6 +47,11 @@ const (
 // InReleasesDir reports whether a path or a prefix is inside ReleasesDir.
 func InReleasesDir(path string) bool { return strings.HasPrefix(path, ReleasesDir) }
 
+// IsReleaseRow reports whether only the commands of releases may change the row at a path.
+func IsReleaseRow(path string) bool {
+	return InReleasesDir(path) || strings.HasPrefix(path, StagingRecordsDir)
+}
+
 // InStaging reports whether a path or a prefix is below a directory named StagingSegment.
 func InStaging(path string) bool { return strings.Contains(path, "/"+StagingSegment+"/") }
 
@@ -69,8 +74,8 @@ func CheckReleaseName(name string) error {
 	}
 	switch {
 	case name == "" || len(name) > MaxReleaseNameBytes || strings.ContainsFunc(name, foreign):
-		return Errorf(CodeInvalidArgument, op, `the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`,
-			MaxReleaseNameBytes)
+		return Errorf(CodeInvalidArgument, op,
+			`the name of a release must be 1 to %d of A-Z, a-z, 0-9, ".", "_" and "-"`, MaxReleaseNameBytes)
 	case name == LatestRelease || name == "main" || name == "." || name == ".." || IsReleaseID(strings.ToLower(name)):
 		return Errorf(CodeInvalidArgument, op,
 			`%q cannot be the name of a release: "latest", "main", ".", ".." and 40 hex digits are reserved`, name)
