@@ -25,7 +25,8 @@ from .errors import (
     Unavailable,
     WriteFailed,
 )
-from .types import FileInfo, Receipt, Replica, Tier, TierState
+from .releases import Staging
+from .types import Change, FileInfo, Receipt, Release, Replica, Tier, TierState
 from .upload import Upload
 from .writer import Writer
 
@@ -34,6 +35,7 @@ __version__ = "0.1.0"
 __all__ = [
     "ArrayFile",
     "AsyncClient",
+    "Change",
     "Client",
     "ClusterFull",
     "Conflict",
@@ -50,7 +52,9 @@ __all__ = [
     "QuotaExceeded",
     "RangeNotSatisfiable",
     "Receipt",
+    "Release",
     "Replica",
+    "Staging",
     "StaleRead",
     "StaleReadWarning",
     "Tier",

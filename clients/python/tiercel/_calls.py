@@ -14,7 +14,7 @@ import ssl
 import time
 import warnings
 from dataclasses import dataclass
-from typing import Any, Dict, List, Mapping, Optional, Union
+from typing import Any, Dict, Iterator, List, Mapping, Optional, Union
 from urllib.parse import quote, urlencode
 
 from ._http import Answer, Body, Connections, Content, NotSent, exchange
@@ -92,12 +92,21 @@ class Calls:
         content = json.dumps(body).encode() if isinstance(body, dict) else body
         return json.loads(self.call(method, path, body=content, whole=True, **options).data)
 
+    def pages(self, route: str, query: Mapping[str, Optional[str]]) -> Iterator[Any]:
+        """Yields the pages of a listing. All are of the same release, even if `latest` changes meanwhile."""
+        while True:
+            page = self.json("GET", route, query=query)
+            yield page
+            if not page["next_cursor"]:
+                return
+            query = {**query, "cursor": page["next_cursor"], "release": page.get("release_id") or None}
+
     def call(
         self,
         method: str,
         path: str,
         *,
-        query: Optional[Mapping[str, str]] = None,
+        query: Optional[Mapping[str, Optional[str]]] = None,
         headers: Optional[Mapping[str, str]] = None,
         body: Content = None,
         repeatable: bool = True,
@@ -107,8 +116,9 @@ class Calls:
         """Returns the answer to a request, or raises what the server said against it.
 
         With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the
-        caller reads the body, and closes the answer.
+        caller reads the body, and closes the answer. Values of `query` that are None are left out.
         """
+        query = {name: value for name, value in (query or {}).items() if value is not None}
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
         all_headers = self._headers(headers or {})
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
@@ -197,9 +207,10 @@ class Calls:
         if answer.status < 300:
             return answer
         error = _error(answer)
+        stranded = error.details.get("reason") == "stranded"  # no node can read the file until a worker returns
         raise _Failed(
             error,
-            again=error.code in NOTHING_DONE or error.code in AMBIGUOUS,
+            again=not stranded and (error.code in NOTHING_DONE or error.code in AMBIGUOUS),
             ambiguous=error.code in AMBIGUOUS or answer.status in (502, 504),
         )
 

@@ -15,7 +15,9 @@ from .types import FileInfo
 PIECE = 1 << 20
 
 
-def content(calls: Calls, target: str, start: int, end: Optional[int], if_match: Optional[str]) -> bytes:
+def content(
+    calls: Calls, target: str, start: int, end: Optional[int], if_match: Optional[str], release: Optional[str]
+) -> bytes:
     if start < 0 or end is not None and end < 0:
         raise InvalidArgument(
             f"the bytes from {start} to {end} are none: both are counted from the beginning of the file"
@@ -26,7 +28,7 @@ def content(calls: Calls, target: str, start: int, end: Optional[int], if_match:
     part = start > 0 or end is not None
     if part:
         headers["Range"] = f"bytes={start}-{'' if end is None else end - 1}"
-    answer = calls.call("GET", target, headers=headers, whole=True)
+    answer = calls.call("GET", target, query={"release": release}, headers=headers, whole=True)
     if not part:
         check(answer.data, answer.headers["X-Checksum-Crc32c"], target)
     return answer.data
@@ -43,14 +45,16 @@ def _broken(e: OSError) -> TiercelError:
     return OutcomeUnknown(f"the download broke off: {e}")
 
 
-def to_file(calls: Calls, path: str, target: str, to: Union[str, "os.PathLike[str]", BinaryIO]) -> FileInfo:
+def to_file(
+    calls: Calls, path: str, target: str, to: Union[str, "os.PathLike[str]", BinaryIO], release: Optional[str]
+) -> FileInfo:
     if not isinstance(to, (str, os.PathLike)):
-        return _copy(calls, path, target, to)
+        return _copy(calls, path, target, to, release)
     place = os.path.abspath(os.fspath(to))
     part = f"{place}.{uuid.uuid4().hex[:8]}.part"
     try:
         with open(part, "xb") as file:
-            info = _copy(calls, path, target, file)
+            info = _copy(calls, path, target, file, release)
         os.replace(part, place)
     except BaseException:
         with contextlib.suppress(FileNotFoundError):
@@ -59,20 +63,21 @@ def to_file(calls: Calls, path: str, target: str, to: Union[str, "os.PathLike[st
     return info
 
 
-def _copy(calls: Calls, path: str, target: str, file: Any) -> FileInfo:
+def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str]) -> FileInfo:
     """Writes the content to a file object. Every byte is of the version that was there at first."""
     info: Optional[FileInfo] = None
     backoff, checksum, buffer, at = Backoff(calls.settings.patience), Checksum(), memoryview(bytearray(PIECE)), 0
     while info is None or at < info.size_bytes:
         headers = {"Range": f"bytes={at}-", "If-Match": info.etag} if info else {}
         try:
-            answer = calls.call("GET", target, headers=headers)
+            answer = calls.call("GET", target, query={"release": release}, headers=headers)
         except PreconditionFailed as e:
             raise PreconditionFailed(
                 f"{path} was replaced while it was read; read it again", request_id=e.request_id
             ) from e
         with answer:
             info = info or FileInfo.of_headers(path, answer.size, answer.headers)
+            release = info.release_id or release
             while at < info.size_bytes:
                 try:
                     n = answer.readinto(buffer)

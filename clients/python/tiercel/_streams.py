@@ -15,8 +15,8 @@ READ_AHEAD = 256 << 10
 class _Ranges(io.RawIOBase):
     """A file that is read by range requests, all of the version that was there when it was opened."""
 
-    def __init__(self, client: Files, path: str) -> None:
-        self.info = client.stat(path)
+    def __init__(self, client: Files, path: str, release: Optional[str]) -> None:
+        self.info = client.stat(path, release=release)
         self.name = path
         self._client, self._at = client, 0
 
@@ -41,21 +41,24 @@ class _Ranges(io.RawIOBase):
         end = min(self._at + len(view), self.info.size_bytes)
         if end <= self._at:
             return 0
-        data = self._client.get(self.name, start=self._at, end=end, if_match=self.info.etag)
+        data = self._read_to(end)
         view[: len(data)] = data
-        self._at += len(data)
         return len(data)
 
     def readall(self) -> bytes:
         if self._at >= self.info.size_bytes:
             return b""
-        data = self._client.get(self.name, start=self._at, end=self.info.size_bytes, if_match=self.info.etag)
+        return self._read_to(self.info.size_bytes)
+
+    def _read_to(self, end: int) -> bytes:
+        release = self.info.release_id or None
+        data = self._client.get(self.name, start=self._at, end=end, if_match=self.info.etag, release=release)
         self._at += len(data)
         return data
 
 
-def reader(client: Files, path: str) -> io.BufferedReader:
-    return io.BufferedReader(_Ranges(client, path), READ_AHEAD)
+def reader(client: Files, path: str, release: Optional[str] = None) -> io.BufferedReader:
+    return io.BufferedReader(_Ranges(client, path, release), READ_AHEAD)
 
 
 class FileWriter(io.BufferedIOBase):

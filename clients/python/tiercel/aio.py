@@ -3,12 +3,27 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 from concurrent.futures import ThreadPoolExecutor
-from typing import TYPE_CHECKING, Any, AsyncIterator, Callable, Iterable, Iterator, List, Optional, Tuple, TypeVar
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    AsyncContextManager,
+    AsyncIterator,
+    Callable,
+    ContextManager,
+    Iterable,
+    Iterator,
+    List,
+    Optional,
+    Tuple,
+    TypeVar,
+)
 
 from .client import Client
-from .types import FileInfo, Receipt
+from .releases import Staging
+from .types import Change, FileInfo, Receipt, Release
 from .upload import Upload
 from .writer import Writer
 
@@ -57,6 +72,17 @@ class AsyncClient:
             if len(items) < AHEAD:
                 return
 
+    @contextlib.asynccontextmanager
+    async def _within(self, block: ContextManager[T]) -> AsyncIterator[T]:
+        """Enters and leaves a context manager in a thread."""
+        value = await self._run(block.__enter__)
+        try:
+            yield value
+        except BaseException as e:
+            await self._run(block.__exit__, type(e), e, e.__traceback__)
+            raise
+        await self._run(block.__exit__, None, None, None)
+
     async def put(self, path: str, data: Any, **options: Any) -> Receipt:
         return await self._run(self.sync.put, path, data, **options)
 
@@ -78,8 +104,8 @@ class AsyncClient:
     async def move(self, source: str, target: str, *, overwrite: bool = False) -> None:
         await self._run(self.sync.move, source, target, overwrite=overwrite)
 
-    async def copy(self, source: str, target: str, *, overwrite: bool = False) -> Receipt:
-        return await self._run(self.sync.copy, source, target, overwrite=overwrite)
+    async def copy(self, source: str, target: str, **options: Any) -> Receipt:
+        return await self._run(self.sync.copy, source, target, **options)
 
     async def set_tier(self, path: str, tier: Any) -> None:
         await self._run(self.sync.set_tier, path, tier)
@@ -87,29 +113,29 @@ class AsyncClient:
     async def get(self, path: str, **options: Any) -> bytes:
         return await self._run(self.sync.get, path, **options)
 
-    async def download(self, path: str, to: Any) -> FileInfo:
-        return await self._run(self.sync.download, path, to)
+    async def download(self, path: str, to: Any, **options: Any) -> FileInfo:
+        return await self._run(self.sync.download, path, to, **options)
 
     async def gather(self, paths: Iterable[str], *, out: Optional[np.ndarray] = None) -> np.ndarray:
         return await self._run(self.sync.gather, paths, out=out)
 
-    async def stat(self, path: str) -> FileInfo:
-        return await self._run(self.sync.stat, path)
+    async def stat(self, path: str, **options: Any) -> FileInfo:
+        return await self._run(self.sync.stat, path, **options)
 
-    async def exists(self, path: str) -> bool:
-        return await self._run(self.sync.exists, path)
+    async def exists(self, path: str, **options: Any) -> bool:
+        return await self._run(self.sync.exists, path, **options)
 
     async def receipt(self, path: str) -> Receipt:
         return await self._run(self.sync.receipt, path)
 
-    async def list_folder(self, folder: str = "/") -> Tuple[List[FileInfo], List[str]]:
-        return await self._run(self.sync.list_folder, folder)
+    async def list_folder(self, folder: str = "/", **options: Any) -> Tuple[List[FileInfo], List[str]]:
+        return await self._run(self.sync.list_folder, folder, **options)
 
     async def status(self) -> Any:
         return await self._run(self.sync.status)
 
-    def list(self, prefix: str = "/") -> AsyncIterator[FileInfo]:
-        return self._each(lambda: self.sync.list(prefix))
+    def list(self, prefix: str = "/", **options: Any) -> AsyncIterator[FileInfo]:
+        return self._each(lambda: self.sync.list(prefix, **options))
 
     def read_many(self, paths: Iterable[str], **options: Any) -> AsyncIterator[Tuple[str, Optional[bytes]]]:
         return self._each(lambda: self.sync.read_many(paths, **options))
@@ -124,6 +150,36 @@ class AsyncClient:
 
     def writer(self, prefix: str = "/", **options: Any) -> AsyncWriter:
         return AsyncWriter(self, functools.partial(self.sync.writer, prefix, **options))
+
+    def release(self, directory: str, name: str, **options: Any) -> AsyncContextManager[Staging]:
+        return self._within(self.sync.release(directory, name, **options))
+
+    def lease(self, directory: str, release: str = "latest", **options: Any) -> AsyncContextManager[Release]:
+        return self._within(self.sync.lease(directory, release, **options))
+
+    async def publish(self, directory: str, name: str, **options: Any) -> Release:
+        return await self._run(self.sync.publish, directory, name, **options)
+
+    async def releases(self, directory: str) -> List[Release]:
+        return await self._run(self.sync.releases, directory)
+
+    async def activate(self, directory: str, name: str, **options: Any) -> Release:
+        return await self._run(self.sync.activate, directory, name, **options)
+
+    async def delete_release(self, directory: str, name: str, **options: Any) -> None:
+        await self._run(self.sync.delete_release, directory, name, **options)
+
+    async def release_diff(self, directory: str, old: str, new: str = "latest") -> List[Change]:
+        return await self._run(self.sync.release_diff, directory, old, new)
+
+    async def set_keep(self, directory: str, name: str, keep: bool = True) -> Release:
+        return await self._run(self.sync.set_keep, directory, name, keep)
+
+    async def keep_releases(self, directory: str, count: int) -> None:
+        await self._run(self.sync.keep_releases, directory, count)
+
+    async def download_release(self, directory: str, local: Any, release: str = "latest", **options: Any) -> Release:
+        return await self._run(self.sync.download_release, directory, local, release, **options)
 
 
 class AsyncWriter:

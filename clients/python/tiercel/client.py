@@ -25,6 +25,7 @@ from ._crc32c import Checksum
 from ._http import parse_servers
 from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
+from .releases import Releases
 from .types import FileInfo, Receipt, Tier
 from .upload import Upload, upload_file
 from .writer import Writer
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
 COPY_BYTES_PER_SECOND = 4 << 20  # the slowest copy on the server that is waited for
 
 
-class Client:
+class Client(Releases):
     """Talks to a Tiercel cluster. Safe for threads, after a fork, and can be pickled.
 
     servers   addresses such as "http://127.0.0.1:8880"; several nodes of one cluster as a list or with commas.
@@ -48,6 +49,8 @@ class Client:
               Without it they are retried for `patience` seconds, and then raise StaleRead
     ca        file with the authority of the servers' certificates (PEM); without it, TIERCEL_TLS_CA
     certificate, key   files with this client's certificate; without them, TIERCEL_TLS_CERT and TIERCEL_TLS_KEY
+
+    Reads and listings take `release`: the name or id of a release, or "latest" for the current one.
     """
 
     def __init__(
@@ -172,7 +175,7 @@ class Client:
 
     def uploads(self) -> Iterator[Dict[str, Any]]:
         """Yields the unfinished uploads: upload_id, path, tier, started_at and size_bytes of each."""
-        for page in self._pages({}, "/uploads"):
+        for page in self._calls.pages("/uploads", {}):
             yield from page["uploads"]
 
     def abort_upload(self, upload_id: str) -> None:
@@ -206,17 +209,20 @@ class Client:
                 raise
 
     def move(self, source: str, target: str, *, overwrite: bool = False) -> None:
-        """Renames a file; it keeps its tier. Raises OutcomeUnknown if the connection broke meanwhile."""
+        """Renames a file, or a whole directory in one step if both paths end with "/". Files keep their tier.
+
+        Raises OutcomeUnknown if the connection broke meanwhile.
+        """
         self._calls.json("POST", "/move", {"from": source, "to": target, "overwrite": overwrite}, repeatable=False)
 
-    def copy(self, source: str, target: str, *, overwrite: bool = False) -> Receipt:
-        """Copies a file within the cluster."""
-        patience = self._calls.settings.timeout + self.stat(source).size_bytes / COPY_BYTES_PER_SECOND
+    def copy(self, source: str, target: str, *, overwrite: bool = False, release: Optional[str] = None) -> Receipt:
+        """Copies a file within the cluster. `release` is the release of the source."""
+        patience = self._calls.settings.timeout + self.stat(source, release=release).size_bytes / COPY_BYTES_PER_SECOND
         return Receipt.of(
             self._calls.json(
                 "POST",
                 "/copy",
-                {"from": source, "to": target, "overwrite": overwrite},
+                {"from": source, "to": target, "overwrite": overwrite, **_given({"from_release": release})},
                 repeatable=overwrite,
                 timeout=patience,
             )
@@ -230,23 +236,33 @@ class Client:
 
     # Reading
 
-    def get(self, path: str, *, start: int = 0, end: Optional[int] = None, if_match: Optional[str] = None) -> bytes:
+    def get(
+        self,
+        path: str,
+        *,
+        start: int = 0,
+        end: Optional[int] = None,
+        if_match: Optional[str] = None,
+        release: Optional[str] = None,
+    ) -> bytes:
         """Returns the content of a file, or its bytes from `start` up to `end`. See also download and open."""
-        return _download.content(self._calls, _file(path), start, end, if_match)
+        return _download.content(self._calls, _file(path), start, end, if_match, release)
 
-    def download(self, path: str, to: Union[str, "os.PathLike[str]", BinaryIO]) -> FileInfo:
+    def download(
+        self, path: str, to: Union[str, "os.PathLike[str]", BinaryIO], *, release: Optional[str] = None
+    ) -> FileInfo:
         """Writes a file to the local path or binary file `to`.
 
         A broken connection is resumed where it broke, the checksum is compared, and a local path appears only when it
         is complete.
         """
-        return _download.to_file(self._calls, path, _file(path), to)
+        return _download.to_file(self._calls, path, _file(path), to, release)
 
     def open(self, path: str, mode: str = "rb", **options: Any) -> Any:
-        """Opens a file as a seekable binary stream. "rb" reads by range requests; "wb" stores the file when it is
-        closed, and takes the options of put."""
-        if mode == "rb" and not options:
-            return _streams.reader(self, path)
+        """Opens a file as a seekable binary stream. "rb" reads by range requests, and takes `release`; "wb" stores
+        the file when it is closed, and takes the options of put."""
+        if mode == "rb" and options.keys() <= {"release"}:
+            return _streams.reader(self, path, **options)
         if mode == "wb":
             return _streams.FileWriter(self, path, options)
         raise InvalidArgument('the mode must be "rb" or "wb"; io.TextIOWrapper makes text of either')
@@ -274,14 +290,14 @@ class Client:
 
     # Looking
 
-    def stat(self, path: str) -> FileInfo:
+    def stat(self, path: str, *, release: Optional[str] = None) -> FileInfo:
         """Returns size, version, metadata and so on."""
-        with self._calls.call("HEAD", _file(path)) as answer:
+        with self._calls.call("HEAD", _file(path), query={"release": release}) as answer:
             return FileInfo.of_headers(path, answer.size, answer.headers)
 
-    def exists(self, path: str) -> bool:
+    def exists(self, path: str, *, release: Optional[str] = None) -> bool:
         try:
-            self.stat(path)
+            self.stat(path, release=release)
         except NotFound:
             return False
         return True
@@ -290,27 +306,20 @@ class Client:
         """Returns where the copies of a file are now."""
         return Receipt.of(self._calls.json("GET", _file(path), query={"receipt": ""}))
 
-    def list(self, prefix: str = "/") -> Iterator[FileInfo]:
+    def list(self, prefix: str = "/", *, release: Optional[str] = None) -> Iterator[FileInfo]:
         """Yields all files whose path begins with `prefix`, in byte order."""
-        for page in self._pages({"prefix": prefix}):
+        for page in self._calls.pages("/files", {"prefix": prefix, "release": release}):
             yield from map(FileInfo.listed, page["files"])
 
-    def list_folder(self, folder: str = "/") -> Tuple[List[FileInfo], List[str]]:
+    def list_folder(self, folder: str = "/", *, release: Optional[str] = None) -> Tuple[List[FileInfo], List[str]]:
         """Returns the files directly in a folder, and the folders in it; these end with "/"."""
         files: List[FileInfo] = []
         folders: List[str] = []
-        for page in self._pages({"prefix": folder.rstrip("/") + "/", "delimiter": "/"}):
+        query = {"prefix": folder.rstrip("/") + "/", "delimiter": "/", "release": release}
+        for page in self._calls.pages("/files", query):
             files.extend(map(FileInfo.listed, page["files"]))
             folders.extend(page["prefixes"])
         return files, folders
-
-    def _pages(self, query: Dict[str, str], route: str = "/files") -> Iterator[Any]:
-        while True:
-            page = self._calls.json("GET", route, query=query)
-            yield page
-            if not page["next_cursor"]:
-                return
-            query = {**query, "cursor": page["next_cursor"]}
 
     def status(self) -> Dict[str, Any]:
         """Returns the state of the cluster, as GET /cluster/status describes it."""

@@ -85,6 +85,7 @@ class FileInfo:
     checksum_crc32c: str = ""
     content_type: str = ""
     meta: Dict[str, str] = field(default_factory=dict)
+    release_id: str = ""  # the release that stat or download has read
 
     @classmethod
     def listed(cls, wire: Mapping[str, Any]) -> FileInfo:
@@ -110,7 +111,46 @@ class FileInfo:
             headers.get("X-Checksum-Crc32c", ""),
             headers.get("Content-Type", ""),
             meta,
+            headers.get("X-Storage-Release-Id", ""),
         )
+
+
+@dataclass(frozen=True)
+class Release:
+    """A named, immutable state of a directory. `release=` takes its name or its id."""
+
+    directory: str  # ends with "/"
+    name: str
+    id: str
+    created_at: datetime
+    files: int
+    size_bytes: int
+    digest: str
+    current: bool
+    keep: bool
+
+    @classmethod
+    def of(cls, wire: Mapping[str, Any]) -> Release:
+        return cls(
+            wire["directory"].rstrip("/") + "/",
+            wire["name"],
+            wire["id"],
+            parse_time(wire["created_at"]),
+            wire["files"],
+            wire["size_bytes"],
+            wire["digest"],
+            wire["current"],
+            wire["keep"],
+        )
+
+
+@dataclass(frozen=True)
+class Change:
+    """A file that differs between two releases."""
+
+    path: str  # relative to the directory
+    change: str  # "added", "removed" or "changed"
+    size_bytes: int
 
 
 def _text(value: str) -> str:

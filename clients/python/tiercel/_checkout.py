@@ -1,0 +1,162 @@
+"""Makes a local directory equal to a release.
+
+Files that differ are downloaded into `.tiercel/parts`. When all are there, the outdated files are removed first, and
+then the new ones are moved in. So a crash can leave a part of one release, but never a mix of two. `.tiercel/files`
+lists the files that downloads have written, which are the only ones that a later download may remove.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import os
+import shutil
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from pathlib import Path, PurePath
+from typing import Any, BinaryIO, Dict, Iterator, List, Set
+
+from . import _download
+from ._calls import Calls
+from ._crc32c import Checksum
+from .errors import Conflict, Corrupt, InvalidArgument
+from .types import Release
+
+STATE = ".tiercel"
+
+
+def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
+    sizes, root = _list(calls, release), Path(local)
+    parts, record = root / STATE / "parts", root / STATE / "files"
+    with _locked(root / STATE):
+        written = set(json.loads(record.read_text())) if record.exists() else set()
+        others = set(_walk(root)) - sizes.keys()
+        foreign = sorted(name for name in others - written if "/." not in "/" + name)
+        if foreign:
+            raise Conflict(
+                f"{local} has {len(foreign)} file(s) that are not part of the release {release.name}, such as "
+                f"{foreign[0]}; remove them, or download into an empty directory"
+            )
+        parts.mkdir(exist_ok=True)
+        fetched = _Fetch(calls, release, root, parts).all(sizes, threads)
+        _save(record, written | sizes.keys())
+        for name in others & written | fetched.keys():
+            _remove(root, name)
+        for name, part in fetched.items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            part.replace(root / name)
+        _save(record, set(sizes))
+        shutil.rmtree(parts)
+
+
+def _list(calls: Calls, release: Release) -> Dict[str, int]:
+    """Returns the sizes of the release's files by relative path."""
+    pages = calls.pages("/files", {"prefix": release.directory, "release": release.id})
+    sizes = {f["path"][len(release.directory) :]: f["size_bytes"] for page in pages for f in page["files"]}
+    if len(sizes) != release.files:
+        raise Corrupt(f"the release {release.name} has {release.files} files, but {len(sizes)} were listed")
+    for name in sizes:
+        path = PurePath(name)
+        if path.anchor or ".." in path.parts or any(parent.as_posix() in sizes for parent in path.parents):
+            raise InvalidArgument(f"{release.directory}{name} cannot be a local path; read it with get(…, release=)")
+    # A downloaded directory may have been published again, with our own bookkeeping in it.
+    return {name: size for name, size in sizes.items() if PurePath(name).parts[0] != STATE}
+
+
+class _Fetch:
+    """Downloads the files that differ. Complete parts of an interrupted download are used again."""
+
+    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path) -> None:
+        self._calls, self._release, self._root, self._parts = calls, release, root, parts
+        self._stopped = threading.Event()
+        self._fetched: Dict[str, Path] = {}
+
+    def all(self, sizes: Dict[str, int], threads: int) -> Dict[str, Path]:
+        """Returns the parts by relative path."""
+        pool = ThreadPoolExecutor(threads, thread_name_prefix="tiercel-download")
+        try:
+            largest_first = sorted(sizes.items(), key=lambda file: -file[1])
+            for done in as_completed([pool.submit(self._one, *file) for file in largest_first]):
+                done.result()
+        finally:
+            self._stopped.set()
+            pool.shutdown(cancel_futures=True)
+        return self._fetched
+
+    def _one(self, name: str, size: int) -> None:
+        path = self._release.directory + name
+        if self._equal(self._root / name, path, size):
+            return
+        part = self._parts / hashlib.sha256(name.encode()).hexdigest()
+        if not self._equal(part, path, size):
+            with open(part, "wb") as file:
+                sink: Any = _Stoppable(file, self._stopped)
+                _download.to_file(self._calls, path, "/files" + path, sink, self._release.id)
+        self._fetched[name] = part
+
+    def _equal(self, local: Path, path: str, size: int) -> bool:
+        if not local.is_file() or local.stat().st_size != size:
+            return False
+        checksum, buffer = Checksum(), memoryview(bytearray(min(size, _download.PIECE)))
+        with open(local, "rb", buffering=0) as file:
+            while (n := file.readinto(buffer)) and not self._stopped.is_set():
+                checksum.update(buffer[:n])
+        with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
+            return bool(checksum.text() == answer.headers["X-Checksum-Crc32c"])
+
+
+class _Stoppable:
+    """A file that ends its download after Ctrl-C, or after another download has failed."""
+
+    def __init__(self, file: BinaryIO, stopped: threading.Event) -> None:
+        self._file, self._stopped = file, stopped
+
+    def write(self, data: Any) -> int:
+        if self._stopped.is_set():
+            raise InterruptedError("the download was stopped")
+        return self._file.write(data)
+
+
+@contextlib.contextmanager
+def _locked(state: Path) -> Iterator[None]:
+    """Makes processes take turns, such as the ranks of one machine that all load the same model."""
+    state.mkdir(parents=True, exist_ok=True)
+    with open(state / "lock", "wb") as file:
+        if sys.platform == "win32":
+            yield
+            return
+        import fcntl
+
+        fcntl.flock(file, fcntl.LOCK_EX)
+        try:
+            yield
+        finally:
+            fcntl.flock(file, fcntl.LOCK_UN)  # a forked child may have inherited the descriptor
+
+
+def _walk(directory: Path, prefix: str = "") -> List[str]:
+    """Returns the relative paths of all files. A symbolic link is a file."""
+    found = []
+    for entry in list(os.scandir(directory)):
+        if not entry.is_dir(follow_symlinks=False):
+            found.append(prefix + entry.name)
+        elif prefix + entry.name != STATE:
+            found += _walk(Path(entry), prefix + entry.name + "/")
+    return found
+
+
+def _remove(root: Path, name: str) -> None:
+    """Removes a file if it exists, and the directories that become empty."""
+    path = root / name
+    if path.is_symlink() or path.is_file():
+        path.unlink()
+        with contextlib.suppress(OSError):
+            os.removedirs(path.parent)  # stops at the root, which holds STATE
+
+
+def _save(record: Path, names: Set[str]) -> None:
+    new = record.with_suffix(".new")
+    new.write_text(json.dumps(sorted(names)))
+    new.replace(record)

@@ -1,0 +1,165 @@
+"""Releases: named, immutable states of a directory."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import threading
+from typing import Any, Dict, Iterator, List, Optional, Union
+
+from . import _checkout
+from ._calls import Calls
+from .errors import Conflict, InvalidArgument, NotFound, PreconditionFailed, TiercelError
+from .types import Change, Release
+
+
+class Staging:
+    """The staging directory of a `with client.release(…)` block.
+
+    `path` is its path, and `url` the same for fsspec; both end with "/". Any process may write there until the block
+    ends. After the block, `release` is the published release.
+    """
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.url = "tiercel:/" + path
+        self.release: Optional[Release] = None
+
+
+class Releases:
+    """The methods of Client for releases."""
+
+    _calls: Calls
+
+    @contextlib.contextmanager
+    def release(
+        self,
+        directory: str,
+        name: str,
+        *,
+        if_current: Optional[str] = None,
+        expect_files: Optional[int] = None,
+        keep: bool = False,
+    ) -> Iterator[Staging]:
+        """Creates a staging directory, and publishes it when the `with` block ends. The options are those of publish.
+
+        An exception in the block, or a rejected release, discards the staged files. If the cluster is unavailable they
+        stay until they expire, so `publish(directory, name, source=r.path)` can be tried again.
+
+        In a distributed job one rank opens the block, sends `r.url` to the others, and waits for them before it leaves.
+        """
+        staging = Staging(self._calls.json("POST", "/releases/staging", {"directory": directory})["path"])
+        try:
+            yield staging
+        except BaseException:
+            self._give_up("/releases/staging", path=staging.path)
+            raise
+        try:
+            staging.release = self.publish(
+                directory, name, source=staging.path, if_current=if_current, expect_files=expect_files, keep=keep
+            )
+        except (Conflict, InvalidArgument, PreconditionFailed):
+            self._give_up("/releases/staging", path=staging.path)
+            raise
+
+    def publish(
+        self,
+        directory: str,
+        name: str,
+        *,
+        source: Optional[str] = None,
+        if_current: Optional[str] = None,
+        expect_files: Optional[int] = None,
+        keep: bool = False,
+    ) -> Release:
+        """Publishes a release and makes it current. It is safe to repeat the call.
+
+        The files below `source` replace the content of the directory in one step. Without `source`, the present content
+        gets the name. Raises Conflict if the name exists with other content. Raises PreconditionFailed unless the
+        current release is `if_current` ("" for none) and there are `expect_files` files. `keep` exempts the release
+        from keep_releases.
+        """
+        options = {"from": source, "if_current": if_current, "expect_files": expect_files, "keep": keep}
+        return Release.of(self._calls.json("POST", "/releases", _request(directory, name, **options)))
+
+    def releases(self, directory: str) -> List[Release]:
+        """Returns the releases of a directory, newest first."""
+        return [Release.of(r) for r in self._calls.json("GET", "/releases", query={"directory": directory})["releases"]]
+
+    def activate(self, directory: str, name: str, *, if_current: Optional[str] = None) -> Release:
+        """Makes a release current again, and replaces the files of the directory with those of the release."""
+        request = _request(directory, name, if_current=if_current)
+        return Release.of(self._calls.json("POST", "/releases/activate", request, repeatable=if_current is None))
+
+    def delete_release(self, directory: str, name: str, *, missing_ok: bool = False) -> None:
+        """Deletes a release. Readers that hold a lease can finish."""
+        try:
+            self._calls.call("DELETE", "/releases", query={"directory": directory, "name": name}).close()
+        except NotFound as e:
+            if not missing_ok and not e.maybe_done:
+                raise
+
+    def release_diff(self, directory: str, old: str, new: str = "latest") -> List[Change]:
+        """Returns the files that differ between two releases."""
+        answer = self._calls.json("GET", "/releases/diff", query={"directory": directory, "from": old, "to": new})
+        return [Change(c["path"], c["change"], c["size_bytes"]) for c in answer["changes"]]
+
+    def set_keep(self, directory: str, name: str, keep: bool = True) -> Release:
+        """Exempts a release from keep_releases, or ends the exemption."""
+        return Release.of(self._calls.json("POST", "/releases/keep", _request(directory, name, keep=keep)))
+
+    def keep_releases(self, directory: str, count: int) -> None:
+        """Makes the cluster delete all but the newest `count` releases of a directory, and of each directory below it.
+
+        The current release and those marked `keep` stay, too. Other actions of the directory's lifecycle rule remain.
+        """
+        if count < 1:
+            raise InvalidArgument("count must be at least 1; `tiercel lifecycle` removes a rule")
+        prefix = directory.rstrip("/") + "/"
+        rules = self._calls.json("GET", "/lifecycle", query={"prefix": prefix})["rules"]
+        rule = next((r for r in rules if r["prefix"] == prefix), {"prefix": prefix})
+        self._calls.json("PUT", "/lifecycle", {**rule, "keep_releases": count})
+
+    @contextlib.contextmanager
+    def lease(self, directory: str, release: str = "latest", *, seconds: int = 600) -> Iterator[Release]:
+        """Resolves a release, and keeps it readable by its `id` during the `with` block, even if it is deleted.
+
+        A thread renews the lease. If this process dies, the lease expires after `seconds`.
+        """
+        granted = self._calls.json("POST", "/releases/leases", _request(directory, release, seconds=seconds))
+        held, ended = Release.of(granted["release"]), threading.Event()
+
+        def renew() -> None:
+            request = _request(directory, held.id, lease=granted["lease"], seconds=seconds)
+            while not ended.wait(granted["seconds"] / 4):
+                with contextlib.suppress(TiercelError):  # if the lease is lost, reads report the missing release
+                    self._calls.json("POST", "/releases/leases", request)
+
+        threading.Thread(target=renew, name="tiercel-lease", daemon=True).start()
+        try:
+            yield held
+        finally:
+            ended.set()
+            self._give_up("/releases/leases", directory=directory, id=held.id, lease=granted["lease"])
+
+    def download_release(
+        self, directory: str, local: Union[str, "os.PathLike[str]"], release: str = "latest", *, threads: int = 8
+    ) -> Release:
+        """Makes a local directory equal to one release, whatever is published or deleted meanwhile.
+
+        Only files that differ are transferred, and all checksums are compared. The directory changes only after all
+        files have arrived, and never holds files of two releases. Raises Conflict if it has other visible files than
+        those of this release and of an earlier download.
+        """
+        with self.lease(directory, release) as held:
+            _checkout.checkout(self._calls, held, os.fspath(local), threads)
+        return held
+
+    def _give_up(self, route: str, **query: str) -> None:
+        """Deletes a lease or a staging directory. Both expire, so a failure must not hide the caller's result."""
+        with contextlib.suppress(TiercelError):
+            self._calls.call("DELETE", route, query=query).close()
+
+
+def _request(directory: str, name: str, **options: Any) -> Dict[str, Any]:
+    return {"directory": directory, "name": name, **{k: v for k, v in options.items() if v is not None}}
