@@ -31,16 +31,17 @@ class Checksums(unittest.TestCase):
         c.update(b"123456789")
         self.assertEqual(c.text(), "4waSgw==")
 
-    @unittest.skipUnless(np, "needs numpy")
-    def test_numpy_and_the_loop_agree(self) -> None:
-        for size in (1, 255, 256, 257, 4099, 65536, (1 << 20) + 3):
-            data = os.urandom(size)
-            fast, slow = _crc32c.Checksum(), _crc32c.Checksum()
-            fast.update(data[: size // 3])
-            fast.update(data[size // 3 :])
-            with mock.patch.object(_crc32c, "np", None):
-                slow.update(data)
-            self.assertEqual(fast.text(), slow.text(), size)
+    def test_folding_agrees_with_the_table(self) -> None:
+        for size in (1, 847, 848, 1695, 4099, 13_554, 13_555, 65536, 6777 * 16, (1 << 20) + 3):
+            data, table = os.urandom(5 + size), _crc32c.Checksum()
+            for start in range(0, len(data), 500):  # too short to be folded
+                table.update(data[start : start + 500])
+            for numpy in (np, None):
+                folded = _crc32c.Checksum()
+                with mock.patch.object(_crc32c, "np", numpy):
+                    folded.update(data[:5])
+                    folded.update(data[5:])
+                self.assertEqual(folded.text(), table.text(), size)
 
 
 @unittest.skipUnless(np, "needs numpy")

@@ -1,15 +1,15 @@
 """CRC-32C (Castagnoli), which the standard library lacks.
 
-With numpy, content is cut into lanes of 64 bytes that advance together, four bytes a step, and are then joined two by
-two. That works because a CRC without its initial value is linear: crc(a ‖ b) = shift(crc(a), len(b)) ^ crc(b), and
-zeros in front change nothing. Without numpy it is a table and a loop, some 10 MB/s.
+A CRC is the remainder of the content, read as a polynomial. Subtracting a multiple of the CRC's polynomial does not
+change the remainder, and x^6777 + x^484 + x^100 + 1 is such a multiple. So the front of the content can be cut off and
+XORed into three later places. Squaring the multiple doubles its exponents, so the same holds in units of any 2^k bits.
+numpy folds large content that way, Python's integers fold the rest, and a table handles the last 6777 bits.
 """
 
 from __future__ import annotations
 
 import base64
-import warnings
-from typing import Any, List, Union
+from typing import Iterator, List, Tuple, Union
 
 try:
     import numpy as np
@@ -18,9 +18,9 @@ except ImportError:
 
 Buffer = Union[bytes, bytearray, memoryview]
 
-_LANE_WORDS = 16
-_BLOCK = 1 << 20
-_SLOW_LIMIT = 64 << 20  # without numpy, larger content is not checked
+_DEGREE = 6777
+_DISTANCES = (_DEGREE - 484, _DEGREE - 100, _DEGREE)
+_BLOCK = 1 << 20  # bytes that are folded at a time, so that they stay in the processor's cache
 
 
 def _byte_table() -> List[int]:
@@ -35,68 +35,31 @@ def _byte_table() -> List[int]:
 _TABLE = _byte_table()
 
 
-class _Shifts:
-    """Tables that advance a CRC by 4 zero bytes, and by a lane, two lanes, four lanes …"""
-
-    def __init__(self) -> None:
-        columns = []  # what each single bit becomes after 4 bytes
-        for bit in range(32):
-            crc = 1 << bit
-            for _ in range(4):
-                crc = crc >> 8 ^ _TABLE[crc & 255]
-            columns.append(crc)
-        four = self._tables(columns)
-        both = np.arange(65536)
-        self.word_low = four[0][both & 255] ^ four[1][both >> 8]
-        self.word_high = four[2][both & 255] ^ four[3][both >> 8]
-        tables = four
-        for _ in range(_LANE_WORDS.bit_length() - 1):
-            tables = self._twice(tables)
-        self.lanes = [tables]
-        for _ in range((_BLOCK // (4 * _LANE_WORDS)).bit_length()):
-            self.lanes.append(self._twice(self.lanes[-1]))
-
-    @staticmethod
-    def _tables(columns: Any) -> Any:
-        tables = np.zeros((4, 256), np.uint32)
-        for k in range(4):
-            for bit in range(8):
-                tables[k, np.arange(256) >> bit & 1 == 1] ^= np.uint32(columns[8 * k + bit])
-        return tables
-
-    def _twice(self, tables: Any) -> Any:
-        columns = np.uint32(1) << np.arange(32, dtype=np.uint32)
-        return self._tables(self.shift(tables, self.shift(tables, columns)))
-
-    @staticmethod
-    def shift(t: Any, crc: Any) -> Any:
-        return t[0][crc & 255] ^ t[1][crc >> 8 & 255] ^ t[2][crc >> 16 & 255] ^ t[3][crc >> 24]
+def _folds(length: int) -> Iterator[Tuple[int, List[int]]]:
+    """Yields the steps that shorten content to _DEGREE units: how many units to cut off, and where to XOR them."""
+    while length > _DEGREE:
+        scale = 1 << ((length - 1) // _DEGREE).bit_length() - 1
+        cut = min(_DISTANCES[0] * scale, length - _DEGREE * scale)
+        yield cut, [distance * scale for distance in _DISTANCES]
+        length -= cut
 
 
-_shifts: List[_Shifts] = []
-
-
-def _update(crc: int, data: memoryview) -> int:
-    """Advances a CRC, without its final inversion, by at least 4 and at most _BLOCK bytes."""
-    if not _shifts:
-        _shifts.append(_Shifts())
-    s = _shifts[0]
-    lane = 4 * _LANE_WORDS
-    lanes = 1 << (-(-len(data) // lane) - 1).bit_length()
-    padded = np.zeros(lanes * lane, np.uint8)
-    start = len(padded) - len(data)
-    padded[start:] = np.frombuffer(data, np.uint8)
-    padded[start : start + 4] ^= np.frombuffer(crc.to_bytes(4, "little"), np.uint8)
-    words = np.ascontiguousarray(padded.view("<u4").reshape(lanes, _LANE_WORDS).T)
-    state = np.zeros(lanes, np.uint32)
-    for row in words:
-        state ^= row
-        state = s.word_low.take(state & 0xFFFF) ^ s.word_high.take(state >> 16)
-    level = 0
-    while len(state) > 1:
-        state = s.shift(s.lanes[level], state[0::2]) ^ state[1::2]
-        level += 1
-    return int(state[0])
+def _fold(crc: int, data: memoryview) -> bytes:
+    """Returns short content that takes a CRC of 0 to the value to which `data` takes `crc`."""
+    if np is not None and len(data) > 2 * _DEGREE:
+        array = np.frombuffer(data, np.uint8).copy()
+        array[:4] ^= np.frombuffer(crc.to_bytes(4, "little"), np.uint8)
+        for cut, places in _folds(len(array)):
+            for at in places:
+                array[at : at + cut] ^= array[:cut]
+            array = array[cut:]
+        crc, data = 0, array.data
+    bits = int.from_bytes(data, "little") ^ crc
+    for cut, (a, b, c) in _folds(8 * len(data)):
+        front = bits & (1 << cut) - 1
+        bits = bits >> cut ^ (front ^ front << b - a ^ front << c - a) << a - cut
+    size = -(-_DEGREE // 8)
+    return (bits << 8 * size - _DEGREE).to_bytes(size, "little")  # zeros in front do not change a CRC of 0
 
 
 def _multiply(a: int, b: int) -> int:
@@ -126,38 +89,21 @@ class Checksum:
 
     def reset(self) -> None:
         self._crc = 0xFFFFFFFF
-        self._seen = 0
 
     def update(self, data: Buffer) -> None:
         view = memoryview(data).cast("B")
-        self._seen += len(view)
-        if np is None or len(view) < 256:
-            if np is None and self._seen > _SLOW_LIMIT:
-                return
-            crc, table = self._crc, _TABLE
-            for byte in view:
+        for start in range(0, len(view), _BLOCK):
+            block, crc, table = view[start : start + _BLOCK], self._crc, _TABLE
+            if 8 * len(block) > _DEGREE:
+                block, crc = memoryview(_fold(crc, block)), 0
+            for byte in block:
                 crc = crc >> 8 ^ table[(crc ^ byte) & 255]
             self._crc = crc
-            return
-        while len(view) >= 4:
-            self._crc = _update(self._crc, view[:_BLOCK])
-            view = view[_BLOCK:]
-        for byte in view:
-            self._crc = self._crc >> 8 ^ _TABLE[(self._crc ^ byte) & 255]
 
     def text(self) -> str:
         """Returns the checksum as the API writes it: base64 of four bytes, the highest first."""
         return base64.b64encode((self._crc ^ 0xFFFFFFFF).to_bytes(4, "big")).decode()
 
-    def known(self) -> bool:
-        """Reports whether this is the checksum of all content. That of large content is too slow without numpy."""
-        if np is None and self._seen > _SLOW_LIMIT:
-            warnings.warn(
-                "the checksum of large files is only checked when numpy is installed", RuntimeWarning, stacklevel=4
-            )
-            return False
-        return True
-
     def matches(self, text: str) -> bool:
-        """Reports whether this is the checksum that the API gave, as far as it is known."""
-        return not self.known() or self.text() == text
+        """Reports whether this is the checksum that the API gave."""
+        return self.text() == text

@@ -137,8 +137,7 @@ class Client(Releases):
         if content is not None:
             sent = Checksum()
             sent.update(content)
-            if sent.known():
-                headers["X-Checksum-Crc32c"] = sent.text()
+            headers["X-Checksum-Crc32c"] = sent.text()
             return Receipt.of(self._calls.json("PUT", _file(path), content, headers=headers))
         body, sent = _body.streamed(data)
         receipt = Receipt.of(self._calls.json("PUT", _file(path), body, headers=headers))
