@@ -32,7 +32,7 @@ class Checksums(unittest.TestCase):
         self.assertEqual(c.text(), "4waSgw==")
 
     def test_folding_agrees_with_the_table(self) -> None:
-        for size in (1, 847, 848, 1695, 4099, 13_554, 13_555, 65536, 6777 * 16, (1 << 20) + 3):
+        for size in (1, 847, 848, 1695, 4099, 13_554, 13_555, 65536, 6777 * 16, _crc32c._BLOCK + 3):
             data, table = os.urandom(5 + size), _crc32c.Checksum()
             for start in range(0, len(data), 500):  # too short to be folded
                 table.update(data[start : start + 500])

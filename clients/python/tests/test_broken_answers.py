@@ -1,4 +1,5 @@
 import contextlib
+import http.server
 import socket
 import threading
 import unittest
@@ -88,6 +89,23 @@ class BrokenAnswers(unittest.TestCase):
         with self.assertRaisesRegex(tiercel.WriteFailed, "ZeroDivisionError"):
             with rig.shared().client().writer("/callback/", progress=lambda n: 1 // 0) as w:
                 w.add("a", b"")
+
+
+class Stranded(unittest.TestCase):
+    def test_an_unavailable_read_is_retried_unless_the_file_is_stranded(self) -> None:
+        reasons = [b"other", b"stranded", b"stranded"]
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                body = b'{"error": {"code": "unavailable", "details": {"reason": "%s"}}}' % reasons.pop(0)
+                self.wfile.write(b"HTTP/1.0 503 Unavailable\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+        server = http.server.HTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        self.assertRaises(tiercel.Unavailable, tiercel.Client(f"127.0.0.1:{server.server_port}").get, "/a")
+        self.assertEqual(reasons, [b"stranded"])
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ Buffer = Union[bytes, bytearray, memoryview]
 
 _DEGREE = 6777
 _DISTANCES = (_DEGREE - 484, _DEGREE - 100, _DEGREE)
-_BLOCK = 1 << 20  # bytes that are folded at a time, so that they stay in the processor's cache
+_BLOCK = 4 << 20  # bytes that are folded at a time
 
 
 def _byte_table() -> List[int]:

@@ -12,7 +12,7 @@ from ._crc32c import Checksum
 from .errors import Corrupt, InvalidArgument, OutcomeUnknown, PreconditionFailed, TiercelError
 from .types import FileInfo
 
-PIECE = 1 << 20
+PIECE = 4 << 20  # with smaller pieces, parallel downloads spend their time waiting for the GIL
 
 
 def content(
@@ -66,7 +66,7 @@ def to_file(
 def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str]) -> FileInfo:
     """Writes the content to a file object. Every byte is of the version that was there at first."""
     info: Optional[FileInfo] = None
-    backoff, checksum, buffer, at = Backoff(calls.settings.patience), Checksum(), memoryview(bytearray(PIECE)), 0
+    backoff, checksum, at = Backoff(calls.settings.patience), Checksum(), 0
     while info is None or at < info.size_bytes:
         headers = {"Range": f"bytes={at}-", "If-Match": info.etag} if info else {}
         try:
@@ -78,6 +78,7 @@ def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str
         with answer:
             info = info or FileInfo.of_headers(path, answer.size, answer.headers)
             release = info.release_id or release
+            buffer = memoryview(bytearray(min(info.size_bytes, PIECE)))
             while at < info.size_bytes:
                 try:
                     n = answer.readinto(buffer)
