@@ -8,15 +8,20 @@ import time
 
 import rig
 
-TRAIN = pathlib.Path(__file__).resolve().parents[4] / "examples/training/train.py"
+ROOT = pathlib.Path(__file__).resolve().parents[4]
 DIRECTORY = "/models/example/"
 
 
-def train(node):
+def train(node, tmp_path):
     torchrun = [sys.executable, "-m", "torch.distributed.run", "--nproc-per-node=2", f"--master-port={rig.free_port()}"]
+    # The client is not installed, so fsspec gets the entry point that an installation would write.
+    entry_points = tmp_path / "tiercel-0.dist-info/entry_points.txt"
+    entry_points.parent.mkdir(exist_ok=True)
+    entry_points.write_text("[fsspec.specs]\ntiercel = tiercel.fs.TiercelFileSystem\n")
+    entry_points.with_name("METADATA").write_text("Name: tiercel\nVersion: 0\n")
     run = subprocess.run(
-        [*torchrun, str(TRAIN), "--steps=50"],
-        env={**os.environ, "TIERCEL_SERVER": node.http},
+        [*torchrun, f"{ROOT}/examples/training/train.py", "--steps=50"],
+        env={**os.environ, "TIERCEL_SERVER": node.http, "PYTHONPATH": f"{ROOT}/clients/python:{tmp_path}"},
         text=True,
         capture_output=True,
         timeout=2 * rig.PATIENCE_SECONDS,
@@ -25,10 +30,10 @@ def train(node):
     return run.stdout.splitlines()
 
 
-def test_two_ranks_save_releases_and_resume_from_the_latest():
+def test_two_ranks_save_releases_and_resume_from_the_latest(tmp_path):
     node = rig.shared()
     c = node.client()
-    first = train(node)
+    first = train(node, tmp_path)
     assert first[0] == "starting after step 0"
     assert first[-1].startswith("published step-50, loss ")
     files = {f.path[len(DIRECTORY) :]: f.size_bytes for f in c.list(DIRECTORY, release="latest")}
@@ -43,4 +48,4 @@ def test_two_ranks_save_releases_and_resume_from_the_latest():
     # The same loss shows that the weights and the optimizer were restored.
     c.activate(DIRECTORY, "step-40")
     c.delete_release(DIRECTORY, "step-50")
-    assert train(node) == ["starting after step 40", first[-1]]
+    assert train(node, tmp_path) == ["starting after step 40", first[-1]]
