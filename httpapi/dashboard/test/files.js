@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { act, card, check, click, confirm, dialog, fill, gone, open, page, row, see } from "./browser.js";
-import { content, get, put } from "./cluster.js";
+import { api, content, get, put } from "./cluster.js";
 
 async function upload(files, fields) {
   await click("Upload");
@@ -113,6 +113,36 @@ test("a deleted file is restored from its versions", async () => {
   assert.equal(await content("/notes/a"), "third");
   await act("Erase", "Erase", {}, row("Old"));
   await gone(row("Old"));
+});
+
+test("releases are compared, and one is activated unless another was published meanwhile", async () => {
+  async function publish(name, files) {
+    for (const [path, text] of Object.entries(files)) await put(`/models/staged/${path}`, text);
+    await api("POST", "/releases", JSON.stringify({ directory: "/models/llm/", name, from: "/models/staged/" }));
+  }
+  await publish("v1", { "config.json": "{}", weights: "one", "notes.txt": "x" });
+  await publish("v2", { "config.json": "{}", weights: "two", "vocab.txt": "y" });
+  await open("files", { prefix: "/models/llm/" });
+  const release = (name) => row(name, card("Releases"));
+  await see("Current", release("v2"));
+  await click("Changes", release("v2"));
+  await see("Removed", row("notes.txt", card("Changes")));
+  await see("Added", row("vocab.txt", card("Changes")));
+  assert.equal(await row("", card("Changes")).count(), 3);
+  await check("releases");
+  await fill({ "From release": ["v2"] });
+  await see("Both releases have the same files.");
+  await click("Activate", release("v1"));
+  await see("instead of v2", dialog());
+  await publish("v3", { weights: "three" });
+  await click("Activate", dialog());
+  await dialog().getByRole("alert").waitFor();
+  await click("Close", dialog());
+  assert.equal(await content("/models/llm/weights"), "three");
+  await see("Current", release("v3"));
+  await act("Activate", "Activate", {}, release("v1"));
+  await see("Current", release("v1"));
+  assert.equal(await content("/models/llm/weights"), "one");
 });
 
 test("the placement of a stored and of a planned file is explained", async () => {

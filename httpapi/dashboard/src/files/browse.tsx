@@ -8,6 +8,7 @@ import { remove } from "./actions";
 import { Download } from "./download";
 import { FilePage } from "./file";
 import { absolute, Breadcrumbs, directoryOf } from "./paths";
+import { Releases } from "./releases";
 import { UnreadableBadge, UnreadableCount, UnreadableFiles } from "./unreadable";
 import { chooseFiles, Uploads } from "./upload";
 import { Versioning, Versions } from "./versions";
@@ -49,6 +50,7 @@ export function Files() {
       </form>
       <Uploads />
       <UnreadableFiles tenant={tenant} />
+      {directory !== "/" && <Releases tenant={tenant} directory={directory} />}
       <Card
         title={visible(prefix === directory ? `In ${prefix}` : `${prefix}…`)}
         actions={<Versioning tenant={tenant} path={directory} />}

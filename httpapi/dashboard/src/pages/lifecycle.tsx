@@ -2,7 +2,7 @@ import { call } from "../api/client";
 import { useGet } from "../api/poll";
 import { may } from "../api/session";
 import type { Schema } from "../api/types";
-import { bytes, exactSpan, parseSpan, plural, tierName, visible } from "../format";
+import { bytes, exactSpan, parseNumber, parseSpan, plural, tierName, visible } from "../format";
 import { currentTenant, go } from "../route";
 import { Action, Card, Check, Facts, Field, Loaded, Page, submitted, Table, tierOptions } from "../ui";
 import type { Question, Values } from "../ui";
@@ -21,6 +21,7 @@ const actionsOf = (r: Rule) =>
       `move to tier ${tierName(r.move_to_tier)} ${r.move_after_seconds ? `after ${age(r.move_after_seconds)}` : "immediately"}`,
     r.evict && "evict",
     r.keep_versions_seconds !== undefined && `keep old versions ${age(r.keep_versions_seconds)}`,
+    r.keep_releases && `keep the newest ${plural(r.keep_releases, "release")}`,
     r.remove_delete_markers && "remove delete markers",
     r.abort_uploads_after_seconds && `abort uploads after ${age(r.abort_uploads_after_seconds)}`,
   ]
@@ -34,6 +35,7 @@ const ruleOf = (prefix: string, values: Values): Rule => ({
   move_after_seconds: values("tier") ? parseSpan(values("move")) : undefined,
   evict: Boolean(values("evict")),
   keep_versions_seconds: values("keep").trim() === forever ? 0 : parseSpan(values("keep")),
+  keep_releases: parseNumber(values("releases")),
   remove_delete_markers: Boolean(values("markers")),
   abort_uploads_after_seconds: parseSpan(values("abort")),
 });
@@ -58,7 +60,7 @@ async function confirmSave(tenant: string, body: Rule): Promise<Question> {
     text: "It also applies to the files that exist. Nothing has been changed yet.",
     body: <Facts of={{ Rule: actionsOf(body), ...(old && { Replaces: actionsOf(old) }), ...factsOf(effect) }} />,
     confirmLabel: "Save",
-    danger: effect.expired.files + effect.versions.files > 0,
+    danger: effect.expired.files + effect.versions.files > 0 || body.keep_releases !== old?.keep_releases,
     run: () => call("put", "/lifecycle", { tenant, body }).then(() => "The rule is saved."),
   };
 }
@@ -91,6 +93,7 @@ const edit = (tenant: string, rule?: Rule): Question => ({
         value={age(rule?.keep_versions_seconds)}
         hint={`Or ${forever}.`}
       />
+      <Field name="releases" label="Releases to keep" value={rule?.keep_releases} />
       <Field name="abort" label="Abort idle uploads after" value={age(rule?.abort_uploads_after_seconds)} />
       <Check name="evict" checked={rule?.evict}>
         Evict the oldest tier 3 files when disks are short of space

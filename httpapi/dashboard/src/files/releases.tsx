@@ -1,0 +1,119 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { call } from "../api/client";
+import { useGet } from "../api/poll";
+import { may } from "../api/session";
+import type { Schema } from "../api/types";
+import { bytes, count, plural, time, visible } from "../format";
+import { Action, Badge, Card, Loaded, Table, type Question } from "../ui";
+
+type Release = Schema<"Release">;
+
+/** Activates the release only if the current one is still the one that the user saw. */
+const activate = (tenant: string, { directory, name, files }: Release, current?: Release): Question => ({
+  title: `Activate ${name}`,
+  text:
+    `Readers of "latest" get ${name}${current ? ` instead of ${current.name}` : ""}, and its ${plural(files, "file")} ` +
+    `replace the content of ${visible(directory)}. Changes that are in no release can be restored only if the ` +
+    "directory keeps versions.",
+  confirmLabel: "Activate",
+  danger: true,
+  async run() {
+    await call("post", "/releases/activate", { tenant, body: { directory, name, if_current: current?.name ?? "" } });
+    return `The current release is ${name}.`;
+  },
+});
+
+/** Shows nothing for a directory without releases. */
+export function Releases({ tenant, directory }: { tenant: string; directory: string }) {
+  const polled = useGet("/releases", { tenant, query: { directory } }, 5000);
+  const [compared, compare] = useState<{ from: string; to: string }>();
+  const releases = polled.value?.releases ?? [];
+  if (!releases.length) return null;
+  const current = releases.find((release) => release.current);
+  const state = (release: Release) => (
+    <span class="actions">
+      {release.current && <Badge state="current" />}
+      {release.keep && <Badge state="kept" />}
+    </span>
+  );
+  const actions = (release: Release) => {
+    const previous = releases[releases.indexOf(release) + 1];
+    return (
+      <>
+        {previous && <button onClick={() => compare({ from: previous.name, to: release.name })}>Changes</button>}
+        {may.write && !release.current && <Action run={() => activate(tenant, release, current)}>Activate</Action>}
+      </>
+    );
+  };
+  const chooser = (side: "from" | "to", label: string) => (
+    <select
+      aria-label={label}
+      value={compared![side]}
+      onChange={(event) => compare({ ...compared!, [side]: event.currentTarget.value })}
+    >
+      {releases.map(({ name }) => (
+        <option key={name}>{name}</option>
+      ))}
+    </select>
+  );
+  return (
+    <>
+      <Card title="Releases" about={current ? "Newest first" : 'No release is current, so reads of "latest" fail.'}>
+        <Loaded of={polled}>
+          {() => (
+            <Table
+              label="List of releases"
+              rows={releases}
+              rowKey={({ id }) => id}
+              columns={[
+                ["Name", ({ name }) => name, "prose"],
+                ["State", state],
+                ["Published", ({ created_at }) => time(created_at)],
+                ["Files", ({ files }) => count(files), "number"],
+                ["Size", ({ size_bytes }) => bytes(size_bytes), "number"],
+                ["Actions", actions, "buttons"],
+              ]}
+            />
+          )}
+        </Loaded>
+      </Card>
+      {compared && (
+        <Card
+          title="Changes"
+          actions={
+            <>
+              from {chooser("from", "From release")} to {chooser("to", "To release")}
+              <button onClick={() => compare(undefined)}>Close</button>
+            </>
+          }
+        >
+          <Changes tenant={tenant} query={{ directory, ...compared }} />
+        </Card>
+      )}
+    </>
+  );
+}
+
+function Changes({ tenant, query }: { tenant: string; query: { directory: string; from: string; to: string } }) {
+  const top = useRef<HTMLDivElement>(null);
+  useEffect(() => void top.current?.scrollIntoView({ block: "center" }), [query.from, query.to]);
+  return (
+    <div ref={top}>
+      <Loaded of={useGet("/releases/diff", { tenant, query }, 60_000)}>
+        {({ changes }) => (
+          <Table
+            label="List of changes"
+            empty="Both releases have the same files."
+            rows={changes}
+            rowKey={({ path }) => path}
+            columns={[
+              ["Path", ({ path }) => visible(path), "prose"],
+              ["Change", ({ change }) => <Badge state={change} />],
+              ["Size", ({ size_bytes }) => bytes(size_bytes), "number"],
+            ]}
+          />
+        )}
+      </Loaded>
+    </div>
+  );
+}
