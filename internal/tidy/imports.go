@@ -82,7 +82,7 @@ var layers = []layer{
 		"cluster/lifecycle", "httpapi/admission", "httpapi/api", "httpapi/pipeline", "httpapi/s3", "internal/credit",
 		"internal/metrics", "internal/traces", "internal/multipart", "httpapi/backend", "httpapi/meters",
 		"httpapi/connection", "httpapi/parse", "httpapi/render", "httpapi/request", "httpapi/files", "httpapi/uploads",
-		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names",
+		"httpapi/batch", "httpapi/links", "httpapi/admin", "httpapi/scrape", "cluster/names", "internal/releases",
 	}, tests: []string{"httpapi/fixtures"}, outside: anyModule, never: frameless},
 	{
 		dir: "cmd", may: []string{
@@ -99,6 +99,7 @@ var layers = []layer{
 	{dir: "examples", may: []string{"cluster", "messages", "store", "actors", "httpapi", "clients"},
 		outside: anyModule},
 	{dir: "internal/version"},
+	{dir: "internal/releases", may: []string{"cluster/model", "cluster/release", "messages"}},
 	{dir: "internal/multipart", may: []string{"cluster/model", "messages"}},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
 	{dir: "internal", outside: anyModule, never: frameless},
