@@ -6,6 +6,7 @@ from typing import Any, Dict, List
 
 import fsspec
 
+from ._fs_file import Compressed
 from .client import Client
 from .errors import InvalidArgument, NotFound
 from .types import FileInfo
@@ -72,6 +73,23 @@ class TiercelFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
             return self.info(path)["type"]
         except (NotFound, InvalidArgument):
             return None
+
+    def open(self, path: str, mode: str = "rb", *args: Any, compression: Any = None, **options: Any) -> Any:
+        compression = fsspec.core.get_compression(path, compression)
+        if "r" in mode or "b" not in mode or not compression:
+            return super().open(path, mode, *args, compression=compression, **options)
+        file = super().open(path, mode, *args, **options)
+        return Compressed(file, fsspec.compression.compr[compression](file, mode="w"))
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, **options: Any) -> None:
+        if isinstance(path1, str) and self.isfile(path1):
+            source, target = self._strip_protocol(path1), self._strip_protocol(path2)
+            if path2.endswith("/") or self.isdir(target):
+                target = target.rstrip("/") + "/" + source.rpartition("/")[2]
+            if source != target:
+                self.client.move(source, target, overwrite=True)
+        elif self._strip_protocol(path1) != self._strip_protocol(path2):
+            super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **options)
 
     def _open(self, path: str, mode: str = "rb", **_: Any) -> Any:
         return self.client.open(self._strip_protocol(path), mode)
