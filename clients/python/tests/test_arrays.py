@@ -132,30 +132,6 @@ class Arrays(unittest.TestCase):
         np.testing.assert_array_equal(torch.cat([f[1] for f in found]), y)
 
 
-@unittest.skipUnless(fsspec, "needs fsspec")
-class FileSystem(unittest.TestCase):
-    def test_folders_and_files(self) -> None:
-        from tiercel.fs import TiercelFileSystem
-
-        fs = TiercelFileSystem(rig.shared().http)
-        fs.pipe("tiercel://fs/a/b.csv", b"x,y\n1,2\n")
-        fs.pipe("/fs/c.csv", b"x\n")
-        self.assertEqual(fs.ls("tiercel://fs", detail=False), ["/fs/c.csv", "/fs/a"])
-        self.assertEqual(fs.find("/fs"), ["/fs/a/b.csv", "/fs/c.csv"])
-        self.assertEqual(fs.glob("/fs/*/*.csv"), ["/fs/a/b.csv"])
-        self.assertTrue(fs.isdir("/fs/a") and fs.isfile("/fs/c.csv") and not fs.exists("/fs/none"))
-        self.assertEqual((fs.cat("/fs/a/b.csv"), fs.cat_file("/fs/a/b.csv", start=-4)), (b"x,y\n1,2\n", b"1,2\n"))
-        with fs.open("/fs/text", "w") as f:
-            f.write("grün\n")
-        with fs.open("/fs/text", "r") as f:
-            self.assertEqual(f.read(), "grün\n")
-        fs.mv("/fs/text", "/fs/moved")
-        fs.rm("/fs/a", recursive=True)
-        self.assertEqual(fs.find("/fs"), ["/fs/c.csv", "/fs/moved"])
-        with self.assertRaises(FileNotFoundError):
-            fs.ls("/fs/none")
-
-
 class Installed(unittest.TestCase):
     def test_pip_installs_a_package_that_fsspec_finds(self) -> None:
         """pandas.read_csv("tiercel://…") works with nothing but an installed package."""

@@ -71,8 +71,8 @@ class Files(unittest.TestCase):
         self.assertEqual((type(again), str(again)), (tiercel.NotFound, str(caught.exception)))
         with self.assertRaises(tiercel.InvalidArgument):
             self.c.put("/files/../x", b"")
-        with self.assertRaises(tiercel.Unavailable):
-            tiercel.Client(f"127.0.0.1:{rig.free_port()}").get("/a")
+        with self.assertRaises(tiercel.Unavailable), self.assertLogs("tiercel"):
+            tiercel.Client(f"127.0.0.1:{rig.free_port()}", patience=0).get("/a")
 
     def test_a_server_that_died_before_its_first_answer_is_waited_for(self) -> None:
         listener = socket.create_server(("127.0.0.1", 0))

@@ -8,6 +8,7 @@ next server immediately. When all servers have failed, it backs off for at least
 from __future__ import annotations
 
 import json
+import logging
 import random
 import socket
 import ssl
@@ -50,7 +51,6 @@ class Settings:
     certificate: Optional[str]
     key: Optional[str]
     allow_stale: bool = False
-    met: bool = False  # a server has answered at least once
 
 
 class Backoff:
@@ -142,9 +142,8 @@ class Calls:
             elsewhere += 1
             if elsewhere < len(self.settings.servers):
                 continue
-            met = self.settings.met or self.connections.accepted
-            if not met and isinstance(error, Unavailable) and not error.status:
-                raise error  # far more often a wrong address than a restart
+            if not self.connections.accepted and not backoff.since:  # the address may be wrong
+                logging.getLogger("tiercel").warning("%s; retrying for %g seconds", error.message, backoff.patience)
             elsewhere = 0
             backoff.wait(stale or error)  # a node without a master explains more than a dead one
 
@@ -197,7 +196,6 @@ class Calls:
             if isinstance(e, SourceError):
                 raise
             raise _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), again=True, ambiguous=True) from e
-        self.settings.met = True
         is_read = method in ("GET", "HEAD") or target == BASE + "/batch/read"
         if is_read and answer.status < 500 and answer.headers.get("X-Storage-Consistency") == "unchecked":
             stale = self.check_stale(server)  # a 404 or 412 may be out of date, too

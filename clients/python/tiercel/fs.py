@@ -1,143 +1,263 @@
-"""fsspec: tiercel://datasets/a.csv is the file /datasets/a.csv, for pandas, pyarrow, dask and others."""
+"""fsspec: tiercel://datasets/a.csv is the file /datasets/a.csv, for PyTorch, pandas, pyarrow, zarr and others."""
 
 from __future__ import annotations
 
-from typing import Any, Dict, List
+import asyncio
+import contextlib
+import errno
+import os
+import posixpath
+import shutil
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any, Callable, Dict, List, Optional, Tuple
 
-import fsspec
+from fsspec.callbacks import NoOpCallback
+from fsspec.compression import compr
+from fsspec.core import get_compression
+from fsspec.implementations.local import LocalFileSystem
 
-from ._fs_file import Compressed
+from ._fs_file import Compressed, PartWriter, Reader, Text, exists_error
+from ._fs_paths import Pair, goes_inside, is_list, pairs, select
+from ._fs_release import Pins
+from ._fs_tree import MARKER, Tree
+from .aio import AsyncFile
 from .client import Client
-from .errors import InvalidArgument, NotFound
-from .types import FileInfo
+from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied, TooLarge
+
+THREADS = 8  # files that one call transfers at a time, unless the option batch_size is set
+PIECE = 1 << 20
+CLIENT_OPTIONS = ("token", "tenant", "timeout", "patience", "allow_stale", "ca", "certificate", "key")
 
 
-class TiercelFileSystem(fsspec.AbstractFileSystem):  # type: ignore[misc]
-    """The options are those of Client, as in `pandas.read_csv("tiercel://a.csv", storage_options={"servers": …})`."""
+class _Instances(type(Tree)):  # type: ignore[misc]
+    """Limits fsspec's cache of instances. Threads must not share a transaction, and `latest` must be resolved anew."""
+
+    _thread = property(lambda cls: threading.get_ident())
+
+    def __call__(cls, *args: Any, **options: Any) -> Any:
+        if options.get("release") is not None:
+            options["skip_instance_cache"] = True
+        return super().__call__(*args, **options)
+
+
+def _in_thread(name: str) -> Any:
+    """Returns the coroutine for a blocking method."""
+
+    async def method(self: Any, *args: Any, **options: Any) -> Any:
+        return await asyncio.to_thread(getattr(self, name), *args, **options)
+
+    return method
+
+
+class TiercelFileSystem(Tree, metaclass=_Instances):
+    """The options are those of Client, as in `pandas.read_csv("tiercel://a.csv", storage_options={"servers": …})`.
+
+    With `release` (a name, an id or "latest") the file system is read-only and shows releases. It resolves the name
+    when it first uses a directory, and then keeps reading that release, even if it is replaced or deleted.
+    """
 
     protocol = "tiercel"
-    root_marker = "/"
+    # The blocking methods need no event loop, so they work after a fork. fsspec's wrappers would also form reference
+    # cycles, which delay the end of leases.
+    mirror_sync_methods = False
+    _extra_tokenize_attributes = ("_thread",)
 
-    def __init__(self, servers: Any = None, **options: Any) -> None:
-        ours = {
-            name: options.pop(name)
-            for name in ("token", "tenant", "timeout", "patience", "allow_stale", "ca", "certificate", "key")
-            if name in options
-        }
+    def __init__(self, servers: Any = None, *, release: Optional[str] = None, **options: Any) -> None:
+        self.client = Client(servers, **{name: options.pop(name) for name in CLIENT_OPTIONS if name in options})
+        self._pins = Pins(self.client, release)
         super().__init__(**options)
-        self.client = Client(servers, **ours)
 
-    @classmethod
-    def _strip_protocol(cls, path: Any) -> Any:
-        if isinstance(path, list):
-            return [cls._strip_protocol(p) for p in path]
-        text = str(path)
-        return "/" + (text[len("tiercel:") :] if text.startswith("tiercel:") else text).strip("/")
+    def __reduce__(self) -> Tuple[Any, ...]:
+        return (*super().__reduce__()[:2], dict(self._pins.ids))
 
-    def ls(self, path: str, detail: bool = True, **_: Any) -> List[Any]:
-        path = self._strip_protocol(path)
-        files, folders = self.client.list_folder(path)
-        found = [_file(f) for f in files] + [_folder(f.rstrip("/")) for f in folders]
-        if not found and path != "/":
-            found = [self.info(path)]
-        return found if detail else [f["name"] for f in found]
+    def __setstate__(self, ids: Dict[str, str]) -> None:
+        self._pins.ids.update(ids)
 
-    def info(self, path: str, **_: Any) -> Dict[str, Any]:
-        path = self._strip_protocol(path)
-        try:
-            if path != "/":
-                return _file(self.client.stat(path))
-        except NotFound:
-            if next(self.client.list(path + "/"), None) is None:
-                raise
-        return _folder(path)
+    def _writable(self, path: Any) -> Any:
+        """Returns the path without its protocol, or raises PermissionDenied in a release."""
+        if self._pins.name is not None:
+            raise PermissionDenied(f"a release is read-only; to change {path}, leave out the option release")
+        return self._strip_protocol(path)
 
-    # The inherited forms of the next five methods take any error for a missing file, also StaleRead.
+    # Single files
 
-    def exists(self, path: str, **_: Any) -> bool:
-        return self._type(path) is not None
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: Any = None,
+        cache_options: Any = None,
+        compression: Optional[str] = None,
+        **options: Any,
+    ) -> Any:
+        if "r" in mode:
+            return super().open(path, mode, block_size, cache_options, compression, **options)
+        compression = get_compression(self._strip_protocol(path), compression)
+        text = {name: options.pop(name) for name in ("encoding", "errors", "newline") if name in options}
+        file = super().open(path, mode.strip("tb") + "b", block_size, **options)
+        if compression:
+            with contextlib.ExitStack() as on_error:
+                on_error.callback(file.discard)
+                file = Compressed(file, compr[compression](file, mode="w"))
+                on_error.pop_all()
+        return file if "b" in mode else Text(file, **text)
 
-    lexists = exists
+    def _open(self, path: str, mode: str = "rb", block_size: Any = None, autocommit: bool = True, **more: Any) -> Any:
+        if mode == "rb":
+            cache = more.get("cache_type") or "readahead"
+            return Reader(self, self._file_info(path), block_size, cache, more.get("cache_options"))
+        if mode not in ("wb", "xb", "ab"):
+            raise InvalidArgument(f"the mode {mode!r} is not supported: a file is either read or written from its start")
+        path = self._writable(path)
+        options = {name: more[name] for name in ("tier", "meta", "content_type") if name in more}
+        old = None
+        if mode != "wb":
+            with contextlib.suppress(NotFound):
+                old = self.client.stat(path)
+            if old and mode == "xb":
+                raise exists_error(path)
+            kept = {"meta": old.meta, "content_type": old.content_type or None} if old else {}
+            options = {**kept, **options, **({"if_match": old.etag} if old else {"if_none_match": "*"})}
+        file = PartWriter(self, path, block_size, autocommit, options)
+        if old:
+            with contextlib.ExitStack() as on_error:
+                on_error.callback(file.discard)
+                self.client.download(path, file)
+                on_error.pop_all()
+        return file
 
-    def isfile(self, path: str) -> bool:
-        return self._type(path) == "file"
+    async def open_async(self, path: str, mode: str = "rb", **options: Any) -> AsyncFile:
+        return AsyncFile(self, await self._run(self.open, path, mode, **options))  # type: ignore[arg-type]
 
-    def isdir(self, path: str) -> bool:
-        return self._type(path) == "directory"
+    _run = staticmethod(asyncio.to_thread)
 
-    def walk(self, path: str, *args: Any, **options: Any) -> Any:
-        return super().walk(path, *args, **{"on_error": _raise_unless_missing, **options})
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
+            file.write(value)
 
-    def _type(self, path: str) -> Any:
-        try:
-            return self.info(path)["type"]
-        except (NotFound, InvalidArgument):
-            return None
+    def put_file(self, lpath: Any, rpath: str, callback: Any = None, mode: str = "overwrite", **options: Any) -> None:
+        if os.path.isdir(lpath):
+            return
+        with open(lpath, "rb") as source, self.open(rpath, "xb" if mode == "create" else "wb", **options) as target:
+            shutil.copyfileobj(source, target, PIECE)
+        _report(callback, target.tell())
 
-    def open(self, path: str, mode: str = "rb", *args: Any, compression: Any = None, **options: Any) -> Any:
-        compression = fsspec.core.get_compression(path, compression)
-        if "r" in mode or "b" not in mode or not compression:
-            return super().open(path, mode, *args, compression=compression, **options)
-        file = super().open(path, mode, *args, **options)
-        return Compressed(file, fsspec.compression.compr[compression](file, mode="w"))
-
-    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, **options: Any) -> None:
-        if isinstance(path1, str) and self.isfile(path1):
-            source, target = self._strip_protocol(path1), self._strip_protocol(path2)
-            if path2.endswith("/") or self.isdir(target):
-                target = target.rstrip("/") + "/" + source.rpartition("/")[2]
-            if source != target:
-                self.client.move(source, target, overwrite=True)
-        elif self._strip_protocol(path1) != self._strip_protocol(path2):
-            super().mv(path1, path2, recursive=recursive, maxdepth=maxdepth, **options)
-
-    def _open(self, path: str, mode: str = "rb", **_: Any) -> Any:
-        return self.client.open(self._strip_protocol(path), mode)
-
-    def cat_file(self, path: str, start: Any = None, end: Any = None, **_: Any) -> bytes:
-        path = self._strip_protocol(path)
-        if (start or 0) < 0 or (end or 0) < 0:
-            size = self.client.stat(path).size_bytes
-            start, end = slice(start, end).indices(size)[:2]
-        return self.client.get(path, start=start or 0, end=end)
-
-    def pipe_file(self, path: str, value: bytes, **_: Any) -> None:
-        self.client.put(self._strip_protocol(path), value)
+    def get_file(self, rpath: str, lpath: Any = None, callback: Any = None, outfile: Any = None, **_: Any) -> None:
+        info = self.info(rpath)
+        if info["type"] == "directory":
+            return os.makedirs(lpath, exist_ok=True)
+        if isinstance(lpath, (str, os.PathLike)) and outfile is None:
+            os.makedirs(os.path.dirname(os.path.abspath(lpath)), exist_ok=True)
+        with self._pins.release_of(info["name"]) as release:
+            _report(callback, self.client.download(info["name"], outfile or lpath, release=release).size_bytes)
 
     def cp_file(self, path1: str, path2: str, **_: Any) -> None:
-        self.client.copy(self._strip_protocol(path1), self._strip_protocol(path2), overwrite=True)
+        source, target = self._strip_protocol(path1), self._writable(path2)
+        if source != target:
+            self.client.copy(source, target, overwrite=True)
 
-    def rm_file(self, path: str) -> None:
-        self.client.delete(self._strip_protocol(path))
+    def mv_file(self, path1: str, path2: str, **_: Any) -> None:
+        source, target = self._strip_protocol(path1), self._writable(path2)
+        if source != target:
+            self.client.move(source, target, overwrite=True)
 
-    def rm(self, path: Any, recursive: bool = False, maxdepth: Any = None) -> None:
-        for found in self.expand_path(path, recursive=recursive, maxdepth=maxdepth):
-            self.client.delete(found, missing_ok=recursive)  # with the folders, which are none
-
-    def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
-        """Does nothing: a folder is there as long as a file is in it."""
-
-    def makedirs(self, path: str, exist_ok: bool = False) -> None:
-        """Does nothing, as mkdir."""
+    def rm_file(self, path: str, **_: Any) -> None:
+        self.client.delete(self._writable(path))
 
     def rmdir(self, path: str) -> None:
-        """Does nothing, as mkdir."""
+        """Removes the S3 marker of an empty directory. A directory without one exists as long as it has files."""
+        if self._children(self._writable(path)):
+            raise OSError(errno.ENOTEMPTY, "the directory is not empty", path)
+        self.client.delete(_marker(self._strip_protocol(path)), missing_ok=True)
 
-    def created(self, path: str) -> Any:
-        return self.modified(path)
+    # Many files
 
-    def modified(self, path: str) -> Any:
-        return self.client.stat(self._strip_protocol(path)).modified_at
+    def put(self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
+        found = pairs(LocalFileSystem(), lpath, self, rpath, recursive, options.pop("maxdepth", None))
+        self._each(lambda p: self.put_file(p.source, p.target, **options), found, callback)
+
+    def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, **options: Any) -> None:
+        found = pairs(self, rpath, LocalFileSystem(), lpath, recursive, options.get("maxdepth"))
+        self._each(lambda p: self.get_file(p.source, p.target), found, callback)
+
+    def copy(
+        self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, on_error: Any = None, **_: Any
+    ) -> None:
+        self._transfer(self.cp_file, pairs(self, path1, self, path2, recursive, maxdepth), on_error == "ignore")
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, **_: Any) -> None:
+        """Renames on the server. A whole directory moves in one step if the cluster can do that."""
+        source, target = self._strip_protocol(path1) if not is_list(path1) else None, self._writable(path2)
+        if source == target:
+            return
+        if source and not is_list(path2) and maxdepth is None and self.isdir(path1):
+            if goes_inside(path1, self, path2):
+                target = posixpath.join(target, posixpath.basename(source))
+            if source == target or self._rename_directory(source.rstrip("/") + "/", target.rstrip("/") + "/"):
+                return
+            recursive = True
+        moves = [p for p in pairs(self, path1, self, path2, recursive, maxdepth) if p.source != p.target]
+        paths = [path for p in moves if not p.is_directory for path in (p.source, p.target)]
+        if len(set(paths)) < len(paths):
+            raise InvalidArgument(f"moving {path1} to {path2} would overwrite files that it moves; use another target")
+        self._transfer(self.mv_file, moves)
+
+    def _rename_directory(self, source: str, target: str) -> bool:
+        """Returns False if the files have to be moved one by one. Nothing has changed then."""
+        if target.startswith(source):
+            raise InvalidArgument(f"{source} cannot be moved into itself")
+        try:
+            self.client.move(source, target, overwrite=True)
+        except (InvalidArgument, TooLarge):  # an older server, a move into a parent, or too many files
+            return False
+        except Conflict as e:
+            if "cluster version" not in e.message:
+                raise
+            return False
+        return True
+
+    def _transfer(self, call: Callable[[str, str], None], found: List[Pair], missing_ok: bool = False) -> None:
+        def one(p: Pair) -> None:
+            try:
+                call(*((_marker(p.source), _marker(p.target)) if p.is_directory else (p.source, p.target)))
+            except NotFound:
+                if not (missing_ok or p.is_directory):
+                    raise
+
+        self._each(one, found)
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: Any = None, **_: Any) -> None:
+        found: Dict[str, bool] = {}
+        for one in path if is_list(path) else [path]:
+            self._writable(one)
+            kind, selected = select(self, one, recursive, maxdepth)
+            if kind == "directory" and not recursive:
+                raise IsADirectoryError(errno.EISDIR, "removing a directory needs recursive=True", one)
+            found.update(selected)
+        names = [_marker(name) if is_directory else name for name, is_directory in found.items()]
+        self._each(lambda name: self.client.delete(name, missing_ok=True), names)
+
+    def _each(self, call: Callable[[Any], None], items: List[Any], callback: Any = None) -> None:
+        callback = callback or NoOpCallback()
+        callback.set_size(len(items))
+        with ThreadPoolExecutor(max(self.batch_size or 0, 0) or THREADS) as pool:
+            for _ in pool.map(call, items) if len(items) > 1 else map(call, items):
+                callback.relative_update(1)
+
+    # fsspec builds its other coroutines, such as _cat and _glob, on these.
+
+    _info, _ls, _find, _exists, _isfile, _isdir = map(_in_thread, ("info", "ls", "find", "exists", "isfile", "isdir"))
+    _cat_file, _pipe_file, _get_file, _put_file = map(_in_thread, ("cat_file", "pipe_file", "get_file", "put_file"))
+    _cp_file, _mv_file, _rm_file = map(_in_thread, ("cp_file", "mv_file", "rm_file"))
+    _get, _put, _copy, _mv, _rm = map(_in_thread, ("get", "put", "copy", "mv", "rm"))
 
 
-def _raise_unless_missing(error: Exception) -> None:
-    if not isinstance(error, NotFound):
-        raise error
+def _marker(directory: str) -> str:
+    return posixpath.join(directory, MARKER)
 
 
-def _file(f: FileInfo) -> Dict[str, Any]:
-    return {"name": f.path, "size": f.size_bytes, "type": "file", "etag": f.etag, "modified": f.modified_at}
-
-
-def _folder(path: str) -> Dict[str, Any]:
-    return {"name": path, "size": 0, "type": "directory"}
+def _report(callback: Any, size_bytes: int) -> None:
+    if callback:
+        callback.set_size(size_bytes)
+        callback.relative_update(size_bytes)

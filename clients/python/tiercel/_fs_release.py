@@ -1,0 +1,63 @@
+"""The releases that a file system with the option `release` reads."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import posixpath
+import threading
+import weakref
+from typing import Dict, Iterator, List, Optional
+
+from .client import Client
+from .errors import Conflict, NotFound
+
+_inherited: List[contextlib.ExitStack] = []  # leases of the parent process, which a forked child must not end
+
+
+class Pins:
+    """Resolves a name once for each directory, and holds a lease on the result until it is garbage collected."""
+
+    def __init__(self, client: Client, name: Optional[str]) -> None:
+        self.name = name
+        self.ids: Dict[str, str] = {}  # by directory, with its last slash
+        self._client = client
+        self._locks: Dict[int, threading.Lock] = {}  # by process, because a fork can leave a lock held
+
+    @contextlib.contextmanager
+    def release_of(self, path: str) -> Iterator[Optional[str]]:
+        """Yields the id of the release that has the path, or None without the option `release`."""
+        if self.name is None:
+            yield None
+            return
+        with self._locks.setdefault(os.getpid(), threading.Lock()):
+            release = self._pin(self.name, path)
+        try:
+            yield release
+        except NotFound as e:
+            if e.details.get("reason") != "no_release":
+                raise
+            # Not a FileNotFoundError, for which zarr would return fill values.
+            raise Conflict(f"the release of {path} was deleted and its lease has ended; open it again") from e
+
+    def _pin(self, name: str, path: str) -> str:
+        directories = [path.rstrip("/") + "/"]
+        while directories[-1] != "/":
+            directories.append(posixpath.dirname(directories[-1][:-1]).rstrip("/") + "/")
+        for directory in directories:
+            if directory in self.ids:
+                return self.ids[directory]
+        for directory in directories[:-1]:
+            lease = contextlib.ExitStack()
+            with contextlib.suppress(NotFound):
+                release = lease.enter_context(self._client.lease(directory, name))
+                weakref.finalize(self, _end, lease, os.getpid())
+                return self.ids.setdefault(release.directory, release.id)
+        raise NotFound(f"no directory of {path} has the release {name}; see `tiercel release ls DIRECTORY`")
+
+
+def _end(lease: contextlib.ExitStack, pid: int) -> None:
+    if os.getpid() == pid:
+        lease.close()
+    else:
+        _inherited.append(lease)

@@ -1,0 +1,161 @@
+"""The reading half of the fsspec file system: it presents the flat list of paths as a tree."""
+
+from __future__ import annotations
+
+import errno
+import posixpath
+from typing import Any, Dict, Iterable, List, Optional
+
+from fsspec.asyn import AsyncFileSystem
+from fsspec.utils import stringify_path
+
+from ._fs_paths import has_slash
+from ._fs_release import Pins
+from .client import Client
+from .errors import Corrupt, InvalidArgument, NotFound, RangeNotSatisfiable
+from .types import FileInfo
+
+MARKER = ".s3-directory"  # the file that stands for an S3 key with a last slash
+
+Info = Dict[str, Any]
+
+
+class Tree(AsyncFileSystem):  # type: ignore[misc]
+    root_marker = "/"
+    client: Client
+    _pins: Pins
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(p) for p in path]
+        return "/" + stringify_path(path).removeprefix("tiercel:").strip("/")
+
+    def info(self, path: str, **_: Any) -> Info:
+        """A path can be both a file and a directory. It then means the file, unless it ends with a slash."""
+        name = self._strip_protocol(path)
+        if name == "/":
+            return _directory(name)
+        with self._pins.release_of(name) as release:
+            for as_directory in (True, False) if has_slash(path) else (False, True):
+                if as_directory and self._has_files(name + "/", release):
+                    return _directory(name)
+                if not as_directory and posixpath.basename(name) != MARKER:
+                    try:
+                        return _file(self.client.stat(name, release=release))
+                    except NotFound:
+                        pass
+        raise NotFound(f"there is no file or directory {name}")
+
+    def _has_files(self, prefix: str, release: Optional[str]) -> bool:
+        pages = self.client._calls.pages("/files", {"prefix": prefix, "limit": "1", "release": release})
+        return any(page["files"] for page in pages)
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> List[Any]:
+        path = self._strip_protocol(path)
+        found = self._children(path)
+        if not found:
+            found = [info for info in [self.info(path)] if info["type"] == "file"]
+        return found if detail else [info["name"] for info in found]
+
+    def _children(self, path: str) -> List[Info]:
+        with self._pins.release_of(path) as release:
+            files, directories = self.client.list_folder(path, release=release)
+        return _checked(path, [*map(_file, files), *(_directory(name[:-1]) for name in directories)])
+
+    def find(
+        self, path: str, maxdepth: Optional[int] = None, withdirs: bool = False, detail: bool = False, **_: Any
+    ) -> Any:
+        path = self._strip_protocol(path)
+        try:
+            below = self._descendants(path) if maxdepth is None else self._levels(path, maxdepth)
+            itself = _directory(path) if below else self.info(path)
+            found = {info["name"]: info for info in [itself, *below] if withdirs or info["type"] == "file"}
+        except NotFound:
+            found = {}
+        return dict(sorted(found.items())) if detail else sorted(found)
+
+    def _levels(self, path: str, maxdepth: int) -> List[Info]:
+        if maxdepth < 1:
+            raise InvalidArgument("maxdepth must be at least 1")
+        found = self._children(path)
+        deeper = [info["name"] for info in found if info["type"] == "directory" and maxdepth > 1]
+        return found + [info for name in deeper for info in self._levels(name, maxdepth - 1)]
+
+    def _descendants(self, path: str) -> List[Info]:
+        with self._pins.release_of(path) as release:
+            files = [_file(f) for f in self.client.list(path.rstrip("/") + "/", release=release)]
+        directories = set()
+        for file in files:
+            name = file["name"]
+            while len(name := name.rpartition("/")[0]) > len(path) and name not in directories:
+                directories.add(name)
+        return _checked(path, [*map(_directory, directories), *files])
+
+    # The inherited forms of the next five methods take any error for a missing file, also StaleRead.
+
+    def exists(self, path: str, **_: Any) -> bool:
+        return self._type(path) is not None
+
+    lexists = exists
+
+    def isfile(self, path: str) -> bool:
+        return self._type(path) == "file"
+
+    def isdir(self, path: str) -> bool:
+        return self._type(path) == "directory"
+
+    def walk(self, path: str, *args: Any, **options: Any) -> Any:
+        return super().walk(path, *args, **{"on_error": _raise_unless_missing, **options})
+
+    def _type(self, path: str) -> Optional[str]:
+        try:
+            return self.info(path)["type"]
+        except (NotFound, InvalidArgument):
+            return None
+
+    def _file_info(self, path: str) -> Info:
+        info = self.info(self._strip_protocol(path))
+        if info["type"] != "file":
+            raise IsADirectoryError(errno.EISDIR, "this is a directory", path)
+        return info
+
+    def modified(self, path: str) -> Any:
+        return self._file_info(path)["modified"]
+
+    created = modified
+
+    def cat_file(self, path: str, start: Any = None, end: Any = None, if_match: Any = None, **_: Any) -> bytes:
+        path = self._strip_protocol(path)
+        if (start or 0) < 0 or (end or 0) < 0:
+            info = self._file_info(path)
+            start, end, if_match = *slice(start, end).indices(info["size"])[:2], info["etag"]
+        try:
+            with self._pins.release_of(path) as release:
+                return self.client.get(path, start=start or 0, end=end, if_match=if_match, release=release)
+        except RangeNotSatisfiable:
+            return b""
+
+
+def _checked(directory: str, listed: Iterable[Info]) -> List[Info]:
+    """Drops directory markers. Rejects paths that would make a download leave its target."""
+    found = [info for info in listed if info["type"] != "file" or posixpath.basename(info["name"]) != MARKER]
+    prefix = directory.rstrip("/") + "/"
+    for name in (info["name"] for info in found):
+        if not name.startswith(prefix) or {"", ".", ".."} & set(name[len(prefix) :].split("/")):
+            raise Corrupt(f"the server listed {name!r}, which is not a path in {prefix}")
+    return found
+
+
+def _raise_unless_missing(error: Exception) -> None:
+    if not isinstance(error, NotFound):
+        raise error
+
+
+def _file(f: FileInfo) -> Info:
+    modified = f.modified_at.replace(microsecond=0)  # a HEAD has whole seconds, and fsspec compares it with listings
+    return {"name": f.path, "size": f.size_bytes, "type": "file", "etag": f.etag, "modified": modified}
+
+
+def _directory(path: str) -> Info:
+    return {"name": path, "size": 0, "type": "directory"}
