@@ -152,6 +152,13 @@ class Writing(Case):
             self.assertEqual(self.stored(), {})
         self.assertEqual((list(self.stored()), self.uploads()), (["a", "empty", "z"], []))
 
+    def test_a_failed_commit_ends_the_transaction(self) -> None:
+        with self.assertRaises(FileExistsError), self.fs.transaction:
+            self.fs.pipe_file(self.d + "/a", b"late", mode="create")
+            self.c.put(self.d + "/a", b"first")
+        self.write("b")
+        self.assertEqual((self.stored(), self.uploads()), ({"a": b"first", "b": b"b"}, []))
+
     def test_a_transaction_does_not_capture_other_threads(self) -> None:
         other = threading.Thread(target=lambda: TiercelFileSystem(rig.shared().http).pipe(self.d + "/a", b"a"))
         with TiercelFileSystem(rig.shared().http).transaction:

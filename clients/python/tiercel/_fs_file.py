@@ -76,8 +76,12 @@ class PartWriter(_Discards, AbstractBufferedFile):  # type: ignore[misc]
             self._complete()
 
     def commit(self) -> None:
-        self.close()
-        self._complete()
+        try:
+            self.close()
+            self._complete()
+        except BaseException:
+            self.fs._intrans = False  # older fsspec would stay in the transaction, and never store later files
+            raise
 
     def _complete(self) -> None:
         if self._upload:

@@ -108,7 +108,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
             cache = more.get("cache_type") or "readahead"
             return Reader(self, self._file_info(path), block_size, cache, more.get("cache_options"))
         if mode not in ("wb", "xb", "ab"):
-            raise InvalidArgument(f"the mode {mode!r} is not supported: a file is either read or written from its start")
+            raise InvalidArgument(f"the mode {mode!r} is not supported; use r, w, x or a")
         path = self._writable(path)
         options = {name: more[name] for name in ("tier", "meta", "content_type") if name in more}
         old = None
@@ -188,7 +188,8 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: Any = None, **_: Any) -> None:
         """Renames on the server. A whole directory moves in one step if the cluster can do that."""
-        source, target = self._strip_protocol(path1) if not is_list(path1) else None, self._writable(path2)
+        source = None if is_list(path1) else self._strip_protocol(path1)
+        target = self._writable(path2)
         if source == target:
             return
         if source and not is_list(path2) and maxdepth is None and self.isdir(path1):

@@ -57,10 +57,11 @@ def test_debians_fsspec_conforms(tmp_path):
     shutil.copytree(found.stdout.strip(), tmp_path / "fsspec")
     shutil.copytree(abstract.__path__[0], tmp_path / "fsspec/tests/abstract", dirs_exist_ok=True)
     classes = [f"{__file__}::{c.__name__}" for c in Fixtures.__subclasses__()]
+    code = f"import fsspec, pytest; assert fsspec.__file__.startswith({str(tmp_path)!r}); exit(pytest.main())"
     run = subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *classes],
+        [sys.executable, "-c", code, "-q", "-p", "no:cacheprovider", *classes],
         env={**os.environ, "PYTHONPATH": os.pathsep.join([str(tmp_path), *sys.path])},
         capture_output=True,
         text=True,
     )
-    assert run.returncode == 0, run.stdout[-5000:]
+    assert run.returncode == 0, run.stdout[-5000:] + run.stderr
