@@ -1,6 +1,5 @@
 import asyncio
 import io
-import itertools
 import os
 import pathlib
 import tempfile
@@ -79,14 +78,6 @@ class Releases(WithDirectory):
         self.assertEqual(c.list_folder(self.dir, release="v1")[1], [self.dir + "old/"])
         c.copy(path, self.parent + "copy", release="v1")
         self.assertEqual(c.get(self.parent + "copy"), b"one")
-
-    def test_all_pages_of_a_listing_are_of_one_release(self) -> None:
-        self.publish("v1", V1)
-        pages = self.c._calls.pages("/files", {"prefix": self.dir, "release": "latest", "limit": "1"})
-        first = next(pages)
-        self.publish("v2", V2)
-        listed = [f["path"] for page in itertools.chain([first], pages) for f in page["files"]]
-        self.assertEqual(listed, sorted(self.dir + name for name in V1))
 
     def test_a_lease_is_renewed_and_ended(self) -> None:
         self.publish("v1", V1)

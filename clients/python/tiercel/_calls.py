@@ -93,13 +93,13 @@ class Calls:
         return json.loads(self.call(method, path, body=content, whole=True, **options).data)
 
     def pages(self, route: str, query: Mapping[str, Optional[str]]) -> Iterator[Any]:
-        """Yields the pages of a listing. All are of the same release, even if `latest` changes meanwhile."""
+        """Yields the pages of a listing."""
         while True:
             page = self.json("GET", route, query=query)
             yield page
             if not page["next_cursor"]:
                 return
-            query = {**query, "cursor": page["next_cursor"], "release": page.get("release_id") or None}
+            query = {**query, "cursor": page["next_cursor"]}
 
     def call(
         self,
