@@ -1,6 +1,7 @@
 """The fsspec file system. tests/ml runs these tests with the current fsspec, too."""
 
 import asyncio
+import gc
 import gzip
 import io
 import multiprocessing
@@ -235,9 +236,10 @@ class Releases(Case):
         self.assertEqual([self.reader(r).cat(self.d + "/a") for r in ("latest", "one")], [b"two", b"one"])
         self.c.delete_release(self.d, "one")
         copy = pickle.loads(pickle.dumps(fs))
-        self.assertEqual([f.open(self.d + "/a").read() for f in (fs, copy)], [b"one", b"one"])
+        self.assertEqual([fs.head(self.d + "/a"), copy.head(self.d + "/a")], [b"one", b"one"])
         self.assertEqual(fs.find(self.d), [self.d + "/a", self.d + "/sub/one"])
-        del fs  # ends the lease
+        del fs
+        gc.collect()  # ends the lease
         self.assertFalse(self.c.exists(self.d + "/a", release=one.id))
         for read in (copy.cat, copy.exists, copy.find):
             self.assertRaisesRegex(tiercel.Conflict, "was deleted", read, self.d + "/a")
