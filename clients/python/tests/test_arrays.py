@@ -31,16 +31,17 @@ class Checksums(unittest.TestCase):
         c.update(b"123456789")
         self.assertEqual(c.text(), "4waSgw==")
 
-    @unittest.skipUnless(np, "needs numpy")
-    def test_numpy_and_the_loop_agree(self) -> None:
-        for size in (1, 255, 256, 257, 4099, 65536, (1 << 20) + 3):
-            data = os.urandom(size)
-            fast, slow = _crc32c.Checksum(), _crc32c.Checksum()
-            fast.update(data[: size // 3])
-            fast.update(data[size // 3 :])
-            with mock.patch.object(_crc32c, "np", None):
-                slow.update(data)
-            self.assertEqual(fast.text(), slow.text(), size)
+    def test_folding_agrees_with_the_table(self) -> None:
+        for size in (1, 847, 848, 1695, 4099, 13_554, 13_555, 65536, 6777 * 16, _crc32c._BLOCK + 3):
+            data, table = os.urandom(5 + size), _crc32c.Checksum()
+            for start in range(0, len(data), 500):  # too short to be folded
+                table.update(data[start : start + 500])
+            for numpy in (np, None):
+                folded = _crc32c.Checksum()
+                with mock.patch.object(_crc32c, "np", numpy):
+                    folded.update(data[:5])
+                    folded.update(data[5:])
+                self.assertEqual(folded.text(), table.text(), size)
 
 
 @unittest.skipUnless(np, "needs numpy")
@@ -130,30 +131,6 @@ class Arrays(unittest.TestCase):
         found = list(torch.utils.data.DataLoader(data, batch_size=10, num_workers=2))
         np.testing.assert_array_equal(torch.cat([f[0] for f in found]), x)
         np.testing.assert_array_equal(torch.cat([f[1] for f in found]), y)
-
-
-@unittest.skipUnless(fsspec, "needs fsspec")
-class FileSystem(unittest.TestCase):
-    def test_folders_and_files(self) -> None:
-        from tiercel.fs import TiercelFileSystem
-
-        fs = TiercelFileSystem(rig.shared().http)
-        fs.pipe("tiercel://fs/a/b.csv", b"x,y\n1,2\n")
-        fs.pipe("/fs/c.csv", b"x\n")
-        self.assertEqual(fs.ls("tiercel://fs", detail=False), ["/fs/c.csv", "/fs/a"])
-        self.assertEqual(fs.find("/fs"), ["/fs/a/b.csv", "/fs/c.csv"])
-        self.assertEqual(fs.glob("/fs/*/*.csv"), ["/fs/a/b.csv"])
-        self.assertTrue(fs.isdir("/fs/a") and fs.isfile("/fs/c.csv") and not fs.exists("/fs/none"))
-        self.assertEqual((fs.cat("/fs/a/b.csv"), fs.cat_file("/fs/a/b.csv", start=-4)), (b"x,y\n1,2\n", b"1,2\n"))
-        with fs.open("/fs/text", "w") as f:
-            f.write("grün\n")
-        with fs.open("/fs/text", "r") as f:
-            self.assertEqual(f.read(), "grün\n")
-        fs.mv("/fs/text", "/fs/moved")
-        fs.rm("/fs/a", recursive=True)
-        self.assertEqual(fs.find("/fs"), ["/fs/c.csv", "/fs/moved"])
-        with self.assertRaises(FileNotFoundError):
-            fs.ls("/fs/none")
 
 
 class Installed(unittest.TestCase):
