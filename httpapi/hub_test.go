@@ -112,7 +112,7 @@ func (s *hubStore) List(ctx context.Context, req *messages.List) (*messages.List
 	for i, prefix := range page.Prefixes {
 		page.Prefixes[i] = user(prefix)
 	}
-	page.Next = user(page.Next)
+	page.Next, page.Releases = user(page.Next), []*messages.Release{r}
 	return page, err
 }
 
