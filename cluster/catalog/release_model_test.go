@@ -99,7 +99,8 @@ func (m *releaseModel) step() {
 	case 7:
 		_, files := m.used()
 		cmd = pickOne(m, setQuota("default", m.usedBytes()), limitFiles(files+3), removeQuota("default"),
-			removeQuota("default"), limitFiles(1e6), limitFiles(1e6), m.expire(15*time.Second), m.expire(15*time.Second))
+			removeQuota("default"), limitFiles(1e6), limitFiles(1e6),
+			m.expire(15*time.Second), m.expire(15*time.Second))
 	default:
 		cmd = m.fileCommand()
 	}
