@@ -10,6 +10,6 @@
 // once, and only after the command was applied; bytes are never counted both as reserved and as used against a tenant's
 // limit.
 //
-// Read first: coordinator.go, then grants.go (how a write begins), commands.go (how it commits) and quota.go
-// (reservations). The package volumes below this one creates, opens and seals the volumes.
+// Read first: coordinator.go, then begin.go (a write reserves its quota), grants.go (it gets a volume) and commands.go
+// (it commits). The package volumes below this one creates, opens and seals the volumes.
 package coordinator
