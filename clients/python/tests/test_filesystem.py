@@ -252,7 +252,7 @@ class Releases(Case):
 
     def test_plain_files_are_not_a_release(self) -> None:
         self.write("a")
-        self.assertRaisesRegex(FileNotFoundError, "has the release latest", self.reader().open, self.d + "/a")
+        self.assertRaisesRegex(FileNotFoundError, "no release latest", self.reader().open, self.d + "/a")
 
     def test_a_directory_with_releases_is_not_moved(self) -> None:
         self.publish("one")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import posixpath
 import threading
 import weakref
 from typing import Dict, Iterator, List, Optional
@@ -41,19 +40,15 @@ class Pins:
             raise Conflict(f"the release of {path} was deleted and its lease has ended; open it again") from e
 
     def _pin(self, name: str, path: str) -> str:
-        directories = [path.rstrip("/") + "/"]
-        while directories[-1] != "/":
-            directories.append(posixpath.dirname(directories[-1][:-1]).rstrip("/") + "/")
-        for directory in directories:
-            if directory in self.ids:
-                return self.ids[directory]
-        for directory in directories[:-1]:
-            lease = contextlib.ExitStack()
-            with contextlib.suppress(NotFound):
-                release = lease.enter_context(self._client.lease(directory, name))
-                weakref.finalize(self, _end, lease, os.getpid())
-                return self.ids.setdefault(release.directory, release.id)
-        raise NotFound(f"no directory of {path} has the release {name}; see `tiercel release ls DIRECTORY`")
+        path = path.rstrip("/") + "/"
+        pinned = [directory for directory in self.ids if path.startswith(directory)]
+        if pinned:
+            return self.ids[max(pinned, key=len)]
+        lease = contextlib.ExitStack()
+        release = lease.enter_context(self._client.lease(path, name))  # of the deepest directory that has it
+        weakref.finalize(self, _end, lease, os.getpid())
+        self.ids[release.directory] = release.id
+        return release.id
 
 
 def _end(lease: contextlib.ExitStack, pid: int) -> None:

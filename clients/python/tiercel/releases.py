@@ -130,7 +130,7 @@ class Releases:
         held, ended = Release.of(granted["release"]), threading.Event()
 
         def renew() -> None:
-            request = _request(directory, held.id, lease=granted["lease"], seconds=seconds)
+            request = _request(held.directory, held.id, lease=granted["lease"], seconds=seconds)
             while not ended.wait(granted["seconds"] / 4):
                 with contextlib.suppress(TiercelError):  # if the lease is lost, reads report the missing release
                     self._calls.json("POST", "/releases/leases", request)
@@ -140,7 +140,7 @@ class Releases:
             yield held
         finally:
             ended.set()
-            self._give_up("/releases/leases", directory=directory, id=held.id, lease=granted["lease"])
+            self._give_up("/releases/leases", directory=held.directory, id=held.id, lease=granted["lease"])
 
     def download_release(
         self, directory: str, local: Union[str, "os.PathLike[str]"], release: str = "latest", *, threads: int = 8
