@@ -190,6 +190,9 @@ class Downloads(WithDirectory):
         self.download("v1")
         self.assertEqual(self.files(), V1)
 
+    def test_the_release_of_a_parent_directory_is_not_downloaded(self) -> None:
+        self.assertRaisesRegex(tiercel.NotFound, "did you mean", self.c.download_release, self.dir + "old", self.local)
+
     def test_damaged_content_is_rejected(self) -> None:
         with mock.patch.object(_download.Checksum, "update"), self.assertRaises(tiercel.Corrupt):
             self.download()

@@ -124,6 +124,7 @@ class Releases:
     def lease(self, directory: str, release: str = "latest", *, seconds: int = 600) -> Iterator[Release]:
         """Resolves a release, and keeps it readable by its `id` during the `with` block, even if it is deleted.
 
+        If `directory` has no such release, the nearest directory above it that has one is used.
         A thread renews the lease. If this process dies, the lease expires after `seconds`.
         """
         granted = self._calls.json("POST", "/releases/leases", _request(directory, release, seconds=seconds))
@@ -152,6 +153,8 @@ class Releases:
         those of this release and of an earlier download.
         """
         with self.lease(directory, release) as held:
+            if held.directory != directory.rstrip("/") + "/":
+                raise NotFound(f"{directory} has no release {release}; did you mean {held.directory}?")
             _checkout.checkout(self._calls, held, os.fspath(local), threads)
         return held
 
