@@ -147,7 +147,8 @@ race-if-possible:
 	fi
 
 sim:
-	TIERCEL_SEEDS=$(SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) -run 'TestSeeds' ./actors/simtest
+	TIERCEL_SEEDS=$(SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) -run 'TestSeeds' ./actors/simtest
 
 # Clusters of 2 to 20 nodes: slower, so fewer.
 sim-cluster:
