@@ -8,13 +8,14 @@ next server immediately. When all servers have failed, it backs off for at least
 from __future__ import annotations
 
 import json
+import logging
 import random
 import socket
 import ssl
 import time
 import warnings
 from dataclasses import dataclass
-from typing import Any, Dict, List, Mapping, Optional, Union
+from typing import Any, Dict, Iterator, List, Mapping, Optional, Union
 from urllib.parse import quote, urlencode
 
 from ._http import Answer, Body, Connections, Content, NotSent, exchange
@@ -50,7 +51,6 @@ class Settings:
     certificate: Optional[str]
     key: Optional[str]
     allow_stale: bool = False
-    met: bool = False  # a server has answered at least once
 
 
 class Backoff:
@@ -92,12 +92,21 @@ class Calls:
         content = json.dumps(body).encode() if isinstance(body, dict) else body
         return json.loads(self.call(method, path, body=content, whole=True, **options).data)
 
+    def pages(self, route: str, query: Mapping[str, Optional[str]]) -> Iterator[Any]:
+        """Yields the pages of a listing."""
+        while True:
+            page = self.json("GET", route, query=query)
+            yield page
+            if not page["next_cursor"]:
+                return
+            query = {**query, "cursor": page["next_cursor"]}
+
     def call(
         self,
         method: str,
         path: str,
         *,
-        query: Optional[Mapping[str, str]] = None,
+        query: Optional[Mapping[str, Optional[str]]] = None,
         headers: Optional[Mapping[str, str]] = None,
         body: Content = None,
         repeatable: bool = True,
@@ -107,8 +116,9 @@ class Calls:
         """Returns the answer to a request, or raises what the server said against it.
 
         With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the
-        caller reads the body, and closes the answer.
+        caller reads the body, and closes the answer. Values of `query` that are None are left out.
         """
+        query = {name: value for name, value in (query or {}).items() if value is not None}
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
         all_headers = self._headers(headers or {})
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
@@ -132,9 +142,8 @@ class Calls:
             elsewhere += 1
             if elsewhere < len(self.settings.servers):
                 continue
-            met = self.settings.met or self.connections.accepted
-            if not met and isinstance(error, Unavailable) and not error.status:
-                raise error  # far more often a wrong address than a restart
+            if not self.connections.accepted and not backoff.since:  # the address may be wrong
+                logging.getLogger("tiercel").warning("%s; retrying for %g seconds", error.message, backoff.patience)
             elsewhere = 0
             backoff.wait(stale or error)  # a node without a master explains more than a dead one
 
@@ -187,7 +196,6 @@ class Calls:
             if isinstance(e, SourceError):
                 raise
             raise _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), again=True, ambiguous=True) from e
-        self.settings.met = True
         is_read = method in ("GET", "HEAD") or target == BASE + "/batch/read"
         if is_read and answer.status < 500 and answer.headers.get("X-Storage-Consistency") == "unchecked":
             stale = self.check_stale(server)  # a 404 or 412 may be out of date, too
@@ -197,9 +205,10 @@ class Calls:
         if answer.status < 300:
             return answer
         error = _error(answer)
+        stranded = error.details.get("reason") == "stranded"  # no node can read the file until a worker returns
         raise _Failed(
             error,
-            again=error.code in NOTHING_DONE or error.code in AMBIGUOUS,
+            again=not stranded and (error.code in NOTHING_DONE or error.code in AMBIGUOUS),
             ambiguous=error.code in AMBIGUOUS or answer.status in (502, 504),
         )
 
