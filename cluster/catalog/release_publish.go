@@ -72,7 +72,7 @@ func (c *Catalog) publishAgain(
 	e entry, m *messages.ChangeRelease, known, r *messages.Release, source content, missing *messages.CommandResult,
 ) *messages.CommandResult {
 	consumed := missing != nil && m.From != "" && known.Staged == r.Staged
-	if !consumed && (missing != nil || known.Digest != r.Digest) {
+	if !consumed && (missing != nil || known.Digest != r.Digest || c.mayDiffer(m.Tenant, known, source)) {
 		return refuse(model.ReasonReleaseExists, "release", m.Name)
 	}
 	if refused := checkCount(m, known); refused != nil {
@@ -84,6 +84,14 @@ func (c *Catalog) publishAgain(
 		c.storeRecord(e, m.Tenant, known)
 	}
 	return &messages.CommandResult{Version: e.index, Release: known}
+}
+
+// mayDiffer reports whether files that have the digest of a release may still have other content.
+func (c *Catalog) mayDiffer(tenant string, r *messages.Release, source content) bool {
+	stored, _ := c.contentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	return !slices.EqualFunc(stored.files, source.files, func(a, b *messages.ListedFile) bool {
+		return !release.MayDiffer(a.Row, b.Row)
+	})
 }
 
 func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {

@@ -7,6 +7,8 @@ const LatestRelease = "latest"
 const (
 	HeaderRelease   = "X-Storage-Release"
 	HeaderReleaseID = "X-Storage-Release-Id"
+	// HeaderContentID is equal for two files of releases only if their content is.
+	HeaderContentID = "X-Storage-Content-Id"
 )
 
 // Release is a named, immutable state of a directory.

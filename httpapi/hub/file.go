@@ -1,24 +1,14 @@
 package hub
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
-
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/files"
 	"tiercel/internal/releases"
 	"tiercel/messages"
 )
-
-// objectID returns 40 hex digits that name the content of a file, in every release and in linked clusters. Clients keep
-// one copy for each id. The path is part of it, so the checksum only has to tell the versions of one file apart.
-func objectID(path string, row *messages.FileRow) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %08x %s", row.GetSizeBytes(), row.GetCrc32C(), path))
-	return hex.EncodeToString(sum[:20])
-}
 
 // sendFile answers GET and HEAD of a file.
 func (c call) sendFile(r *messages.Release) error {
@@ -37,7 +27,7 @@ func (c call) sendFile(r *messages.Release) error {
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
 		return nil
 	}
-	etag := `"` + objectID(c.path, row) + `"`
+	etag := `"` + release.ContentID(row) + `"`
 	c.translateConditions(etag)
 	source := &files.Source{Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row}
 	if err := files.Send(c.Call, source); err != nil {

@@ -162,7 +162,7 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	for _, f := range now {
 		if was := before[f.Path]; was == nil {
 			note(f, Added)
-		} else if was.SizeBytes != f.Row.SizeBytes || was.Crc32C != f.Row.Crc32C {
+		} else if release.MayDiffer(was, f.Row) {
 			note(f, Changed)
 		}
 		delete(before, f.Path)

@@ -1,6 +1,8 @@
 import asyncio
 import io
 import os
+import base64
+import hashlib
 import pathlib
 import tempfile
 import threading
@@ -11,6 +13,7 @@ from unittest import mock
 import rig
 import tiercel
 from tiercel import _download
+from tiercel._crc32c import Checksum
 
 V1 = {"config": b"{}", "weights": b"one", "old/notes": b"x", "empty": b""}
 V2 = {"config": b"{}", "weights": b"two", "old": b"now a file", "empty": b""}
@@ -25,7 +28,7 @@ class WithDirectory(unittest.TestCase):
     def publish(self, name, files, **options) -> tiercel.Release:
         with self.c.release(self.dir, name, **options) as r:
             for path, data in files.items():
-                self.c.put(r.path + path, data)
+                self.c.put(r.path + path, data, meta={"sha256": hashlib.sha256(data).hexdigest()})
         return r.release
 
     def names(self):
@@ -159,6 +162,18 @@ class Downloads(WithDirectory):
         self.assertEqual((self.download(), self.files()), (["old", "weights"], V2))
         (self.local / "config").write_bytes(b"[]")
         self.assertEqual((self.download("v1"), self.files()), (["config", "old/notes", "weights"], V1))
+
+    def test_a_file_with_the_same_size_and_checksum_is_transferred(self) -> None:
+        for name in ("a", "b"):
+            checksum = Checksum()
+            checksum.update(name.encode())
+            chunk = name.encode() + base64.b64decode(checksum.text())[::-1]
+            with self.c.release(self.dir, name) as r:
+                self.c.put(r.path + "chunk", chunk)
+            self.assertEqual((self.download(), self.files()), (["chunk"], {"chunk": chunk}))
+        self.assertEqual([change.change for change in self.c.release_diff(self.dir, "a")], ["changed"])
+        with self.assertRaises(tiercel.Conflict), self.c.release(self.dir, "a") as r:
+            self.c.put(r.path + "chunk", chunk)
 
     def test_a_download_outlives_a_publish_and_a_deletion(self) -> None:
         def replace(name):

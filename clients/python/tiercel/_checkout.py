@@ -2,7 +2,8 @@
 
 Files that differ are downloaded into `.tiercel/parts`. When all are there, the outdated files are removed first, and
 then the new ones are moved in. So a crash can leave a part of one release, but never a mix of two. `.tiercel/files`
-lists the files that downloads have written, which are the only ones that a later download may remove.
+lists the files that downloads have written, which are the only ones that a later download may remove, with their
+content ids. A checksum alone does not show that a file is up to date: all Zarr chunks of one size have the same.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path, PurePath
-from typing import Any, BinaryIO, Dict, Iterator, List, Set
+from typing import Any, BinaryIO, Dict, Iterator, List
 
 from . import _download
 from ._calls import Calls
@@ -31,23 +32,24 @@ def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
     sizes, root = _list(calls, release), Path(local)
     parts, record = root / STATE / "parts", root / STATE / "files"
     with _locked(root / STATE):
-        written = set(json.loads(record.read_text())) if record.exists() else set()
+        written: Dict[str, str] = json.loads(record.read_text()) if record.exists() else {}
         others = set(_walk(root)) - sizes.keys()
-        foreign = sorted(name for name in others - written if "/." not in "/" + name)
+        foreign = sorted(name for name in others - written.keys() if "/." not in "/" + name)
         if foreign:
             raise Conflict(
                 f"{local} has {len(foreign)} file(s) that are not part of the release {release.name}, such as "
                 f"{foreign[0]}; remove them, or download into an empty directory"
             )
         parts.mkdir(exist_ok=True)
-        fetched = _Fetch(calls, release, root, parts).all(sizes, threads)
-        _save(record, written | sizes.keys())
-        for name in others & written | fetched.keys():
+        fetch = _Fetch(calls, release, root, parts, written)
+        fetched = fetch.all(sizes, threads)
+        _save(record, {**written, **dict.fromkeys(fetched, "")})
+        for name in others & written.keys() | fetched.keys():
             _remove(root, name)
         for name, part in fetched.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             part.replace(root / name)
-        _save(record, set(sizes))
+        _save(record, fetch.ids)
         shutil.rmtree(parts)
 
 
@@ -68,8 +70,10 @@ def _list(calls: Calls, release: Release) -> Dict[str, int]:
 class _Fetch:
     """Downloads the files that differ. Complete parts of an interrupted download are used again."""
 
-    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path) -> None:
+    def __init__(self, calls: Calls, release: Release, root: Path, parts: Path, written: Dict[str, str]) -> None:
         self._calls, self._release, self._root, self._parts = calls, release, root, parts
+        self._written = written
+        self.ids: Dict[str, str] = {}
         self._stopped = threading.Event()
         self._fetched: Dict[str, Path] = {}
 
@@ -87,24 +91,26 @@ class _Fetch:
 
     def _one(self, name: str, size: int) -> None:
         path = self._release.directory + name
-        if self._equal(self._root / name, path, size):
+        with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
+            content, crc = answer.headers["X-Storage-Content-Id"], answer.headers["X-Checksum-Crc32c"]
+        self.ids[name] = content
+        if self._written.get(name) == content and self._intact(self._root / name, size, crc):
             return
-        part = self._parts / hashlib.sha256(name.encode()).hexdigest()
-        if not self._equal(part, path, size):
+        part = self._parts / hashlib.sha256((content + name).encode()).hexdigest()
+        if not self._intact(part, size, crc):
             with open(part, "wb") as file:
                 sink: Any = _Stoppable(file, self._stopped)
                 _download.to_file(self._calls, path, "/files" + path, sink, self._release.id)
         self._fetched[name] = part
 
-    def _equal(self, local: Path, path: str, size: int) -> bool:
+    def _intact(self, local: Path, size: int, crc: str) -> bool:
         if not local.is_file() or local.stat().st_size != size:
             return False
         checksum, buffer = Checksum(), memoryview(bytearray(min(size, _download.PIECE)))
         with open(local, "rb", buffering=0) as file:
             while (n := file.readinto(buffer)) and not self._stopped.is_set():
                 checksum.update(buffer[:n])
-        with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
-            return bool(checksum.text() == answer.headers["X-Checksum-Crc32c"])
+        return checksum.text() == crc
 
 
 class _Stoppable:
@@ -156,7 +162,7 @@ def _remove(root: Path, name: str) -> None:
             os.removedirs(path.parent)  # stops at the root, which holds STATE
 
 
-def _save(record: Path, names: Set[str]) -> None:
+def _save(record: Path, ids: Dict[str, str]) -> None:
     new = record.with_suffix(".new")
-    new.write_text(json.dumps(sorted(names)))
+    new.write_text(json.dumps(ids, sort_keys=True))
     new.replace(record)

@@ -1,5 +1,6 @@
 """Unmodified huggingface_hub, transformers and datasets against /hub of a real node."""
 
+import hashlib
 import contextlib
 import itertools
 import json
@@ -46,7 +47,8 @@ class Store:
         return response
 
     def put(self, path, content):
-        self.call("PUT", "/files" + urllib.parse.quote(path), content=content)
+        stated = {"X-Meta-Sha256": hashlib.sha256(content).hexdigest()}  # as `tiercel put --release` does
+        self.call("PUT", "/files" + urllib.parse.quote(path), content=content, headers=stated)
 
     def publish(self, directory, name, files):
         staging = self.call("POST", "/releases/staging", json={"directory": directory}).json()["path"]

@@ -9,12 +9,12 @@ import (
 	"os"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 )
 
-// metaSHA256 is the metadata in which PutRelease stores the hash of a file. Size and CRC alone do not identify content:
-// files of one size that embed the CRC-32C of their blocks, such as Zarr chunks, all have the same CRC-32C.
-const metaSHA256 = "sha256"
+// metaSHA256 is the metadata in which PutRelease stores the hash of a file.
+const metaSHA256 = release.MetaSHA256
 
 // content identifies the content of a local file.
 type content struct {
