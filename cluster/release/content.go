@@ -15,15 +15,12 @@ import (
 // MetaSHA256 is the user metadata in which a client may state the SHA-256 of a file, in hexadecimal.
 const MetaSHA256 = "sha256"
 
-// MetaETag is the hidden metadata in which the S3 server records the MD5 of a file.
-const MetaETag = model.MetaHidden + "etag"
-
 // selfChecked is the CRC-32C of every file that ends with the CRC-32C of its other bytes.
 const selfChecked = 0x48674bc7
 
 // statedHash returns the hash that the writer of a file or the S3 server has recorded, or "".
 func statedHash(row *messages.FileRow) string {
-	return cmp.Or(row.Meta[MetaSHA256], row.Meta[MetaETag])
+	return cmp.Or(row.Meta[MetaSHA256], row.Meta[model.MetaETag])
 }
 
 // ContentID returns 40 hex digits that two files of releases share only if their content is equal. Equal files without

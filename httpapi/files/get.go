@@ -9,11 +9,11 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -71,7 +71,7 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 		c.SetConsistencyHeader(stat.Unchecked)
 		err = sendVersion(c, ctx, &Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}, &cond)
 		if err == nil && path != read.path { // a file of a release
-			c.HTTP.Response.Header.Set(api.HeaderContentID, release.ContentID(stat.Row))
+			c.HTTP.Response.Header.Set(api.HeaderContentID, releases.ContentID(stat.Row))
 		}
 		if !errors.Is(err, ErrVersionGone) {
 			return err

@@ -4,7 +4,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/files"
 	"tiercel/internal/releases"
 	"tiercel/messages"
@@ -27,7 +26,7 @@ func (c call) sendFile(r *messages.Release) error {
 		h.SetStatusCode(fasthttp.StatusTemporaryRedirect)
 		return nil
 	}
-	etag := `"` + release.ContentID(row) + `"`
+	etag := `"` + releases.ContentID(row) + `"`
 	c.translateConditions(etag)
 	source := &files.Source{Gateway: c.Env.Gateway, Tenant: c.Tenant(), Path: releases.StoredPath(r, path), Row: row}
 	if err := files.Send(c.Call, source); err != nil {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -22,11 +22,11 @@ type entry struct {
 }
 
 func fileEntry(path string, row *messages.FileRow) entry {
-	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: release.ContentID(row)}
+	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
-	return entry{Type: "directory", Path: path, OID: release.Hash(r.Id, path)}
+	return entry{Type: "directory", Path: path, OID: r.Id}
 }
 
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
@@ -16,7 +15,7 @@ import (
 // System attributes of an object.
 const (
 	// metaETag is the MD5 of the content, or of the MD5s of its parts, "-" and their number.
-	metaETag     model.SystemKey = release.MetaETag
+	metaETag     model.SystemKey = model.MetaETag
 	metaChecksum model.SystemKey = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect model.SystemKey = model.MetaHidden + "redirect" // website redirect; stored but not served
 	metaTags     model.SystemKey = model.MetaTags                // as a query

@@ -63,6 +63,9 @@ func (s Service) find(ctx context.Context, req *messages.List) (*messages.Releas
 	return page.Releases[0], nil
 }
 
+// ContentID returns an id that two files of releases share only if their content is equal.
+func ContentID(row *messages.FileRow) string { return release.ContentID(row) }
+
 // StoredPath returns the path under which the store reads or copies a file of a release. path is the user's path, and
 // begins with the release's directory.
 func StoredPath(r *messages.Release, path string) string { return release.FilePath(r, path) }

@@ -1,7 +1,7 @@
 """Unmodified huggingface_hub, transformers and datasets against /hub of a real node."""
 
-import hashlib
 import contextlib
+import hashlib
 import itertools
 import json
 import os
