@@ -94,8 +94,6 @@ var refusals = map[reason]refusal{
 		"the current release is '{current}' (empty: there is none), which if_current excludes"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
 		"{directory} has more than {limit} files, which is the limit for one change; split the directory"},
-	model.ReasonLeasesFull: {model.CodeOverloaded,
-		"the release has {leases} leases, which is the limit; try again when a download has ended"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
 	"link_upload_ended": {model.CodeConflict,

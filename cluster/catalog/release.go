@@ -64,7 +64,7 @@ func (c *Catalog) activate(e entry, tenant string, r *messages.Release) *message
 	if refused != nil {
 		return refused
 	}
-	if refused := c.checkQuota(tenant, quota.Usage{Files: change.rows}); refused != nil {
+	if refused := c.checkQuota(tenant, quota.Usage{Bytes: change.bytes, Files: change.rows}); refused != nil {
 		return refused
 	}
 	for _, f := range content.files {
@@ -128,6 +128,11 @@ func (c *Catalog) deleteRelease(e entry, tenant string, r *messages.Release) {
 	c.dropRecord(tenant, release.NamePath(r.Directory, r.Name))
 	c.setCurrent(e, tenant, r.Directory, current)
 	r.Current, r.Deleted = false, true
+	key := fileKey(tenant, release.IDPath(r.Directory, r.Id))
+	if row := c.fileAt(key); len(row.GetLeases()) > 0 {
+		row.AgesFromMs = c.born() // model.MaxDeletedSeconds count from now
+		c.setRow(key, row)
+	}
 	c.dropUnleased(tenant, r)
 }
 

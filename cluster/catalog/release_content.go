@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -21,11 +22,13 @@ type content struct {
 	files, markers []*messages.ListedFile
 }
 
-// contentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers.
+// contentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers
+// or directories for staging.
 func (c *Catalog) contentOf(tenant, dir string, most int) (content, *messages.CommandResult) {
 	found, root := content{dir: dir}, fileKey(tenant, dir)
-	fits := func() bool { return max(len(found.files), len(found.markers)) <= most }
-	for from := root; from != ""; {
+	skipped := 0
+	fits := func() bool { return max(len(found.files), len(found.markers), skipped) <= most }
+	for from := root; from != "" && fits(); {
 		next := ""
 		c.ix.Ascend(from, func(key, value string) bool {
 			if !strings.HasPrefix(key, root) {
@@ -34,6 +37,7 @@ func (c *Catalog) contentOf(tenant, dir string, most int) (content, *messages.Co
 			path := key[len(root)-1:] // with a slash before it
 			if before, _, staged := strings.Cut(path, "/"+model.StagingSegment+"/"); staged {
 				next, _ = successor(root[:len(root)-1] + before + "/" + model.StagingSegment + "/")
+				skipped++
 				return false
 			}
 			f := &messages.ListedFile{Path: path[1:], Row: &messages.FileRow{}}
@@ -58,6 +62,7 @@ type contentChange struct {
 	files   []plannedFile
 	removed []*messages.ListedFile
 	rows    int64 // by how many the tenant's file rows grow, at most
+	bytes   int64 // by how many its charged bytes grow, at most
 }
 
 // plannedFile is a file of the release, and the plain file at its path, which may be nil.
@@ -83,6 +88,7 @@ func (c *Catalog) planContent(
 		}
 		if p.unchanged = sameFile(p.plain, p.row); !p.unchanged {
 			change.rows += 1 - c.freedBy(tenant, dir+f.Path, p.plain).Files
+			change.bytes += quota.ChargeSharedMeta(c.cluster, f.Row.Meta)
 		}
 		change.files = append(change.files, p)
 	}
@@ -121,14 +127,15 @@ func (c *Catalog) replaceContent(e entry, tenant string, change contentChange) {
 	}
 }
 
-// sharedCopy returns a new version with the content and attributes of a row that has passed shareCharge. It costs no
-// bytes of the quota.
+// sharedCopy returns a new version with the content and attributes of a row that has passed shareCharge. Only large
+// metadata costs bytes of the quota.
 func (c *Catalog) sharedCopy(e entry, source *messages.FileRow) *messages.FileRow {
 	row := &messages.FileRow{
 		SizeBytes: source.SizeBytes, Crc32C: source.Crc32C, Tier: source.Tier, TierAsked: source.TierAsked,
 		ModifiedUnixMs: source.ModifiedUnixMs, ContentType: source.ContentType, Meta: source.Meta,
 		Extents: source.Extents, Manifest: source.Manifest, ManifestExtents: source.ManifestExtents,
 		LinkStamp: source.LinkStamp, SharedCharge: source.SharedCharge,
+		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(c.cluster, source.Meta)),
 	}
 	c.renew(row, e.index)
 	c.share(row, 0)

@@ -1,8 +1,8 @@
 package catalog
 
 import (
+	"cmp"
 	"slices"
-	"strconv"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -19,24 +19,37 @@ func (c *Catalog) changeLease(e entry, m *messages.ChangeRelease) *messages.Comm
 	}
 	key := fileKey(m.Tenant, release.IDPath(r.Directory, r.Id))
 	row, res := c.fileAt(key), &messages.CommandResult{}
+	id := cmp.Or(m.Lease, e.uniqueID())
 	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
-		return l.Id == m.Lease || c.due(l.EndsMs)
+		return l.Id == id || c.due(l.EndsMs)
 	})
 	if !ending {
-		if len(row.Leases) >= model.MaxLeases {
-			return refuse(model.ReasonLeasesFull, "leases", strconv.Itoa(model.MaxLeases))
+		ends := c.expiry.RunningMs + 1000*uint64(m.LeaseSeconds)
+		if r.Deleted {
+			ends = min(ends, row.AgesFromMs+1000*model.MaxDeletedSeconds)
 		}
-		if res.Id, res.Release = m.Lease, r; m.Lease == 0 {
-			res.Id = e.uniqueID()
-		}
-		row.Leases = append(row.Leases,
-			&messages.ReleaseLease{Id: res.Id, EndsMs: c.expiry.RunningMs + 1000*uint64(m.LeaseSeconds)})
+		res.Id, res.Release, row.Leases = id, r, addLease(row.Leases, id, ends)
 	}
 	c.setRow(key, row)
 	if r.Deleted {
 		c.dropUnleased(m.Tenant, r)
 	}
 	return res
+}
+
+// addLease adds a lease. Beyond model.MaxLeases it extends a common one with the id 0, which no client can end. So no
+// reader can deny a lease to another one.
+func addLease(leases []*messages.ReleaseLease, id, endsMs uint64) []*messages.ReleaseLease {
+	if len(leases) < model.MaxLeases {
+		return append(leases, &messages.ReleaseLease{Id: id, EndsMs: endsMs})
+	}
+	for _, l := range leases {
+		if l.Id == 0 {
+			l.EndsMs = max(l.EndsMs, endsMs)
+			return leases
+		}
+	}
+	return append(leases, &messages.ReleaseLease{EndsMs: endsMs})
 }
 
 // uniqueID returns a positive number that other entries are unlikely to have, even after a restore.

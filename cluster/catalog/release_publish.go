@@ -35,7 +35,10 @@ func (c *Catalog) publish(e entry, m *messages.ChangeRelease) *messages.CommandR
 	if refused != nil {
 		return refused
 	}
-	more := quota.Usage{Files: change.rows + c.rowsToPublish(m, r, source)}
+	more := quota.Usage{Bytes: change.bytes, Files: change.rows + c.rowsToPublish(m, r, source)}
+	for _, f := range source.files {
+		more.Bytes += quota.ChargeSharedMeta(c.cluster, f.Row.Meta)
+	}
 	if refused := c.checkQuota(tenant, more); refused != nil {
 		return refused
 	}
@@ -105,10 +108,8 @@ func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.Comman
 // tier of its path.
 func (c *Catalog) checkPublished(tenant string, r *messages.Release, source content) *messages.CommandResult {
 	releases := 0
-	c.ascend(fileKey(tenant, release.IDPath(r.Directory, "")), func(id, _ string) bool {
-		if id != r.Id {
-			releases++
-		}
+	c.ascend(fileKey(tenant, release.NamePath(r.Directory, "")), func(_, _ string) bool {
+		releases++
 		return true
 	})
 	if releases >= model.MaxReleases {

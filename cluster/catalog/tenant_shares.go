@@ -49,22 +49,20 @@ func (c *Catalog) changeCharge(id uint64, s *sharedCharge) *messages.SharedCharg
 	return &s.row
 }
 
-// shareCharge moves all that a stored row is charged to a shared charge, so the tenant's usage stays the same. It
-// reports whether it has changed the row, which the caller must then store or drop.
+// shareCharge moves all that a stored row is charged to a new shared charge, unless the row has one. The tenant's usage
+// stays the same. It reports whether it has changed the row, which the caller must then store or drop.
 func (c *Catalog) shareCharge(e entry, tenant string, row *messages.FileRow) bool {
 	bytes := quota.Charged(row).Bytes
-	if bytes == 0 {
+	if bytes == 0 || row.SharedCharge != 0 {
 		return false
 	}
-	if row.SharedCharge == 0 {
-		id := max(e.index<<16, c.newestCharge+1)
-		for s := c.chargeOf(id); s != nil && !s.gone; s = c.chargeOf(id) { // an earlier entry has made very many
-			id++
-		}
-		c.newestCharge, row.SharedCharge = id, id
-		c.changeCharge(id, &sharedCharge{name: idKey(prefixCharge, id) + tenant}).Rows = 1
+	id := max(e.index<<16, c.newestCharge+1)
+	for s := c.chargeOf(id); s != nil && !s.gone; s = c.chargeOf(id) { // an earlier entry has made very many
+		id++
 	}
-	c.changeCharge(row.SharedCharge, c.chargeOf(row.SharedCharge)).Bytes += bytes
+	c.newestCharge, row.SharedCharge = id, id
+	charge := c.changeCharge(id, &sharedCharge{name: idKey(prefixCharge, id) + tenant})
+	charge.Rows, charge.Bytes = 1, bytes
 	row.ChargedBytes, row.ChargedMetaBytes = 0, 0
 	return true
 }

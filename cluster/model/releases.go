@@ -8,12 +8,13 @@ const LatestRelease = "latest"
 // Limits of releases.
 const (
 	MaxReleaseFiles          = 10_000 // of a release, of the content that it replaces, and of a renamed directory
-	MaxReleases              = 1_000  // of one directory, including deleted ones that have leases
+	MaxReleases              = 1_000  // of one directory
 	MaxReleaseNameBytes      = 128
 	MaxReleaseDirectoryBytes = 900
-	MaxLeases                = 1_000 // of one release
+	MaxLeases                = 100 // of one release that can be ended; further ones only expire
 	DefaultLeaseSeconds      = 600
 	MaxLeaseSeconds          = 3_600
+	MaxDeletedSeconds        = 86_400 // for which leases can keep a deleted release
 )
 
 // Values of DetailReason in errors about releases.
@@ -28,7 +29,6 @@ const (
 	ReasonExpectFiles    = "expect_files"    // precondition_failed
 	ReasonIfCurrent      = "if_current"      // precondition_failed
 	ReasonTooManyFiles   = "too_many_files"  // too_large: MaxReleaseFiles
-	ReasonLeasesFull     = "leases_full"     // overloaded: MaxLeases
 )
 
 const (

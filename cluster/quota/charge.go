@@ -48,6 +48,14 @@ func ChargeMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
 	return int64(user + max(system-freeSystemBytes, 0))
 }
 
+// freeSharedBytes has room for the hash, the mode and the time that the command line stores with a file.
+const freeSharedBytes = 256
+
+// ChargeSharedMeta is ChargeMeta for a further row of a published file. Each row holds its own copy of the metadata.
+func ChargeSharedMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
+	return max(ChargeMeta(cluster, meta)-freeSharedBytes, 0)
+}
+
 // Charged returns what a row was charged when it was written, or nothing for nil. Rows record their charge, so a change
 // of the rules or settings leaves every account right.
 func Charged(row *messages.FileRow) Usage {

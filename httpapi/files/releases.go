@@ -16,7 +16,7 @@ import (
 
 // Releases returns the service for the releases of the request's tenant.
 func Releases(c *request.Call) releases.Service {
-	return releases.Service{Store: c.Env.Gateway, Tenant: c.Tenant()}
+	return releases.Service{Store: c.Env.Gateway, Tenant: c.Tenant(), Turns: c.Env.ReleaseTurns}
 }
 
 func describeRelease(r *messages.Release) api.Release {

@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/meters"
 	"tiercel/internal/credit"
+	"tiercel/internal/releases"
 )
 
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
@@ -39,6 +40,8 @@ type Env struct {
 	Spooled   *Memory      // on disk, for the rest
 	anonymous *Memory      // for the bodies of requests without verified credentials
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
+
+	ReleaseTurns releases.Turns
 }
 
 // NewEnv applies the defaults of cfg and registers the metrics of requests.
@@ -52,6 +55,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
+	s.ReleaseTurns = releases.NewTurns()
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

@@ -17,10 +17,11 @@ type Store interface {
 	MoveDirectory(ctx context.Context, move *messages.MoveDirectory) (*messages.CommandResult, error)
 }
 
-// Service acts on the releases of one tenant. It has no state, and is safe for concurrent use.
+// Service acts on the releases of one tenant. It is safe for concurrent use.
 type Service struct {
 	Store  Store
 	Tenant string
+	Turns  Turns
 }
 
 // Publication is a request to publish a release.
@@ -36,6 +37,15 @@ func (s Service) change(
 	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
 ) (*messages.CommandResult, error) {
 	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
+	switch action {
+	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE: // one row
+	default:
+		done, err := s.takeTurn(ctx, s.Turns.changes)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+	}
 	return s.Store.ChangeRelease(ctx, m)
 }
 
@@ -79,8 +89,7 @@ type Lease struct {
 }
 
 // Lease takes a lease, or renews the lease `renew`. To renew, ref should be the release's id. 0 seconds mean
-// model.DefaultLeaseSeconds. A lease that has expired is taken again, unless the release is gone. The error is
-// overloaded (leases_full) if the release has too many leases.
+// model.DefaultLeaseSeconds. A lease that has expired is taken again, unless the release is gone.
 func (s Service) Lease(ctx context.Context, dir, ref, renew string, seconds uint32) (Lease, error) {
 	m := &messages.ChangeRelease{Name: ref, LeaseSeconds: cmp.Or(seconds, model.DefaultLeaseSeconds)}
 	if renew != "" {
@@ -136,6 +145,11 @@ func (s Service) Discard(ctx context.Context, staging string) error {
 // Errors: not_found (empty_directory), conflict (directory_exists, has_releases), too_large (too_many_files),
 // quota_exceeded.
 func (s Service) MoveDirectory(ctx context.Context, from, to string, overwrite bool) (int, error) {
+	done, err := s.takeTurn(ctx, s.Turns.changes)
+	if err != nil {
+		return 0, err
+	}
+	defer done()
 	res, err := s.Store.MoveDirectory(ctx, &messages.MoveDirectory{
 		Tenant: s.Tenant, From: model.AsDirectory(from), To: model.AsDirectory(to), Overwrite: overwrite,
 	})

@@ -114,7 +114,16 @@ func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messag
 }
 
 // AllFiles returns all files of a release in byte order, with the paths of users.
-func (s Service) AllFiles(ctx context.Context, r *messages.Release) (files []*messages.ListedFile, _ error) {
+func (s Service) AllFiles(ctx context.Context, r *messages.Release) ([]*messages.ListedFile, error) {
+	done, err := s.takeListingTurn(ctx, r.Files)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return s.allFiles(ctx, r)
+}
+
+func (s Service) allFiles(ctx context.Context, r *messages.Release) (files []*messages.ListedFile, _ error) {
 	for after := ""; ; {
 		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
 		if err != nil {
@@ -148,11 +157,23 @@ type Difference struct {
 
 // Diff compares two releases of a directory by the sizes and checksums of their files.
 func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, err error) {
-	var old, now []*messages.ListedFile
-	if d.From, old, err = s.withFiles(ctx, dir, from); err != nil {
+	if d.From, err = s.Get(ctx, dir, from); err != nil {
 		return Difference{}, err
 	}
-	if d.To, now, err = s.withFiles(ctx, dir, to); err != nil {
+	if d.To, err = s.Get(ctx, dir, to); err != nil {
+		return Difference{}, err
+	}
+	done, err := s.takeListingTurn(ctx, d.From.Files+d.To.Files)
+	if err != nil {
+		return Difference{}, err
+	}
+	defer done()
+	old, err := s.allFiles(ctx, d.From)
+	if err != nil {
+		return Difference{}, err
+	}
+	now, err := s.allFiles(ctx, d.To)
+	if err != nil {
 		return Difference{}, err
 	}
 	before := make(map[string]*messages.FileRow, len(old))
@@ -177,13 +198,4 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	}
 	slices.SortFunc(d.Changes, func(a, b Change) int { return cmp.Compare(a.Path, b.Path) })
 	return d, nil
-}
-
-func (s Service) withFiles(ctx context.Context, dir, ref string) (*messages.Release, []*messages.ListedFile, error) {
-	r, err := s.Get(ctx, dir, ref)
-	if err != nil {
-		return nil, nil, err
-	}
-	files, err := s.AllFiles(ctx, r)
-	return r, files, err
 }

@@ -221,6 +221,15 @@ class Downloads(WithDirectory):
         self.download()
         self.assertEqual(self.files(), {**V1, ".hidden": b"x"})
 
+    def test_a_hidden_symbolic_link_is_not_followed(self) -> None:
+        outside = self.local.parent / "outside"
+        outside.mkdir()
+        self.local.mkdir()
+        (self.local / ".cache").symlink_to(outside)
+        self.publish("v2", {".cache/planted": b"x"})
+        self.assertRaisesRegex(tiercel.Conflict, "such as .cache", self.download)
+        self.assertEqual(list(outside.iterdir()), [])
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -34,7 +34,9 @@ def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
     with _locked(root / STATE):
         written: Dict[str, str] = json.loads(record.read_text()) if record.exists() else {}
         others = set(_walk(root)) - sizes.keys()
-        foreign = sorted(name for name in others - written.keys() if "/." not in "/" + name)
+        # Hidden files may stay, unless the release needs a directory there: a symbolic link would lead out of the root.
+        needed = {parent.as_posix() for name in sizes for parent in PurePath(name).parents}
+        foreign = sorted(name for name in others - written.keys() if "/." not in "/" + name or name in needed)
         if foreign:
             raise Conflict(
                 f"{local} has {len(foreign)} file(s) that are not part of the release {release.name}, such as "
