@@ -18,6 +18,9 @@ import (
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
 const linkTurns = 24
 
+// The sizes of Env.ReleaseTurns. They allow a tenant one change and three listings at a time.
+const releaseChanges, releaseListings = 2, 4
+
 // Env is what the requests of one server share. A streamed response may keep it after its call has ended.
 type Env struct {
 	Config  backend.Config
@@ -55,7 +58,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
-	s.ReleaseTurns = releases.NewTurns()
+	s.ReleaseTurns = releases.Turns{Changes: credit.NewPool(releaseChanges), Listings: credit.NewPool(releaseListings)}
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

@@ -40,7 +40,7 @@ func (s Service) change(
 	switch action {
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE: // one row
 	default:
-		done, err := s.takeTurn(ctx, s.Turns.changes)
+		done, err := s.takeTurn(ctx, s.Turns.Changes)
 		if err != nil {
 			return nil, err
 		}
@@ -145,7 +145,7 @@ func (s Service) Discard(ctx context.Context, staging string) error {
 // Errors: not_found (empty_directory), conflict (directory_exists, has_releases), too_large (too_many_files),
 // quota_exceeded.
 func (s Service) MoveDirectory(ctx context.Context, from, to string, overwrite bool) (int, error) {
-	done, err := s.takeTurn(ctx, s.Turns.changes)
+	done, err := s.takeTurn(ctx, s.Turns.Changes)
 	if err != nil {
 		return 0, err
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/credit"
 )
 
 // turnTimeout is much shorter than the timeout of a request. Otherwise requests would get their turns just before they
@@ -14,15 +13,18 @@ const turnTimeout = 10 * time.Second
 
 // Turns limits the requests of one node whose cost grows with the size of a directory. The zero value has no limits.
 type Turns struct {
-	changes  *credit.Pool // commands that block the catalog for up to model.MaxReleaseFiles files
-	listings *credit.Pool // reads that hold more than a page of files in memory
+	Changes  Pool // commands that block the catalog for up to model.MaxReleaseFiles files
+	Listings Pool // reads that hold more than a page of files in memory
 }
 
-// NewTurns returns limits that allow a tenant one change and three listings at a time.
-func NewTurns() Turns { return Turns{changes: credit.NewPool(2), listings: credit.NewPool(4)} }
+// Pool shares turns between tenants. *credit.Pool implements it, and describes the methods.
+type Pool interface {
+	Wait(ctx context.Context, owner string, n int64) error
+	Release(owner string, n int64)
+}
 
 // takeTurn waits for a turn of a pool, which may be nil. The caller must call done unless there is an error.
-func (s Service) takeTurn(ctx context.Context, pool *credit.Pool) (done func(), _ error) {
+func (s Service) takeTurn(ctx context.Context, pool Pool) (done func(), _ error) {
 	if pool == nil {
 		return func() {}, nil
 	}
@@ -40,5 +42,5 @@ func (s Service) takeListingTurn(ctx context.Context, files uint64) (done func()
 	if files <= model.MaxListLimit {
 		return func() {}, nil
 	}
-	return s.takeTurn(ctx, s.Turns.listings)
+	return s.takeTurn(ctx, s.Turns.Listings)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/credit"
 	"tiercel/messages"
 )
 
@@ -27,9 +28,9 @@ func (largeStore) MoveDirectory(context.Context, *messages.MoveDirectory) (*mess
 }
 
 func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
-	turns := NewTurns()
-	require.True(t, turns.changes.Try("busy", 1))
-	require.True(t, turns.listings.Try("busy", 3))
+	turns := Turns{Changes: credit.NewPool(2), Listings: credit.NewPool(2)}
+	require.NoError(t, turns.Changes.Wait(t.Context(), "busy", 1))
+	require.NoError(t, turns.Listings.Wait(t.Context(), "busy", 1))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // a request that would wait fails at once
 	failure := func(_ any, err error) error { return err }
