@@ -102,6 +102,8 @@ func TestRelease(t *testing.T) {
 		"a-failed-put-leaves-nothing":      (*releaseShell).failedPut,
 		"a-download-outlives-its-release":  (*releaseShell).outlives,
 		"a-local-directory-is-never-a-mix": (*releaseShell).neverAMix,
+		"a-first-release-deletes-no-files": (*releaseShell).firstRelease,
+		"python-shares-a-local-directory":  (*releaseShell).pythonState,
 		"commands-manage-releases":         (*releaseShell).manage,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -185,6 +187,27 @@ func (c *releaseShell) neverAMix() {
 
 	assert.Contains(c.t, c.must("get", c.dir, dir, "--release", "next", "--delete"), "fetched 1 file,")
 	assert.Equal(c.t, next, c.read(dir))
+}
+
+func (c *releaseShell) firstRelease() {
+	files, parent := fileTree{"a": "1"}, strings.TrimSuffix(c.dir, "llm")
+	source := c.write(files) + "/"
+	c.must("put", source, c.dir)
+	assert.Contains(c.t, c.run("put", source, parent, "--release", "v1").stderr, "such as "+c.dir+"/a")
+	assert.Equal(c.t, c.dir+"/a\n", c.must("ls", "-r", parent))
+	c.publish("v1", files)
+}
+
+func (c *releaseShell) pythonState() {
+	downloaded := fileTree{"a": "1", ".tiercel/files": "{}", ".tiercel/lock": ""}
+	c.publish("one", downloaded)
+	assert.Equal(c.t, fileTree{"a": "1"}, c.fetch("one"))
+	dir := c.write(downloaded)
+	c.must("get", c.dir, dir, "--release", "one")
+	assert.Equal(c.t, downloaded, c.read(dir))
+	c.publish("two", fileTree{"a": "2"})
+	c.must("get", c.dir, dir, "--release", "two")
+	assert.Equal(c.t, fileTree{"a": "2", ".tiercel/lock": ""}, c.read(dir))
 }
 
 func (c *releaseShell) manage() {

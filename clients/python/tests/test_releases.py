@@ -1,4 +1,5 @@
 import asyncio
+import fcntl
 import io
 import os
 import base64
@@ -207,6 +208,17 @@ class Downloads(WithDirectory):
 
     def test_the_release_of_a_parent_directory_is_not_downloaded(self) -> None:
         self.assertRaisesRegex(tiercel.NotFound, "did you mean", self.c.download_release, self.dir + "old", self.local)
+
+    def test_a_download_holds_the_lock_of_the_cli(self) -> None:
+        self.local.mkdir()
+        directory = os.open(self.local, os.O_RDONLY)
+        self.addCleanup(os.close, directory)
+
+        def lock():
+            fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+        self.download(before=lambda name: self.assertRaises(BlockingIOError, lock))
+        lock()
 
     def test_damaged_content_is_rejected(self) -> None:
         with mock.patch.object(_download.Checksum, "update"), self.assertRaises(tiercel.Corrupt):

@@ -31,14 +31,15 @@ STATE = ".tiercel"
 def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
     sizes, root = _list(calls, release), Path(local)
     parts, record = root / STATE / "parts", root / STATE / "files"
-    with _locked(root / STATE):
+    with _locked(root / STATE), _locked_against_cli(root):
         written: Dict[str, str] = json.loads(record.read_text()) if record.exists() else {}
         others = set(_walk(root)) - sizes.keys()
         foreign = sorted(name for name in others - written.keys() if "/." not in "/" + name)
         if foreign:
             raise Conflict(
                 f"{local} has {len(foreign)} file(s) that are not part of the release {release.name}, such as "
-                f"{foreign[0]}; remove them, or download into an empty directory"
+                f"{foreign[0]}; remove them, download into an empty directory, "
+                "or use 'tiercel get --release --delete'"
             )
         parts.mkdir(exist_ok=True)
         fetch = _Fetch(calls, release, root, parts, written)
@@ -140,6 +141,21 @@ def _locked(state: Path) -> Iterator[None]:
             yield
         finally:
             fcntl.flock(file, fcntl.LOCK_UN)  # a forked child may have inherited the descriptor
+
+
+@contextlib.contextmanager
+def _locked_against_cli(root: Path) -> Iterator[None]:
+    """Takes the lock of `tiercel get --release`, unless the file system cannot lock a directory, as with NFS."""
+    with contextlib.ExitStack() as stack:
+        if sys.platform != "win32":
+            import fcntl
+
+            with contextlib.suppress(OSError):
+                descriptor = os.open(root, os.O_RDONLY)
+                stack.callback(os.close, descriptor)
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+                stack.callback(fcntl.flock, descriptor, fcntl.LOCK_UN)
+        yield
 
 
 def _walk(directory: Path, prefix: str = "") -> List[str]:

@@ -17,6 +17,13 @@ import (
 // releasePart is the directory in the target in which the files of a release are collected until all have arrived.
 const releasePart = ".tiercel-release.part"
 
+// pythonState is the directory in which download_release of the Python client keeps its state. Its file pythonRecord
+// identifies the content of the local files.
+const (
+	pythonState  = ".tiercel"
+	pythonRecord = pythonState + "/files"
+)
+
 // release makes root equal to the files of a release below prefix. It changes nothing in root, except for releasePart,
 // until it has all files.
 func (g *getter) release(ctx context.Context, root *os.Root, prefix string, files []api.File) error {
@@ -90,14 +97,14 @@ func (g *getter) extraFiles(root *os.Root, names map[string]bool) (extra []strin
 		switch name = filepath.FromSlash(name); {
 		case err != nil:
 			return fmt.Errorf("cannot read %s: %w", shown(filepath.Join(root.Name(), name)), plain(err))
-		case name == releasePart && e.IsDir():
+		case (name == releasePart || name == pythonState) && e.IsDir():
 			return fs.SkipDir
 		case e.IsDir() || names[name]:
 			return nil
 		case !g.o.Delete:
 			return model.Errorf(model.CodeConflict, "",
 				"%s is not in the release %s, so the result would be a mix; use an empty directory, "+
-					"or add --delete to remove all such files from %s",
+					"or add --delete to remove all such files, hidden ones too, from %s",
 				shown(filepath.Join(root.Name(), name)), g.tally.sum.Release.Name, shown(root.Name()))
 		}
 		extra = append(extra, name)
@@ -139,6 +146,7 @@ func (g *getter) install(root *os.Root, staging string, names, extra []string) e
 		if _, err := root.Lstat(staged); os.IsNotExist(err) {
 			continue // the file was in place already
 		}
+		_ = root.Remove(pythonRecord) // it is out of date now, and usually absent
 		if err := root.MkdirAll(filepath.Dir(name), 0o777); err != nil {
 			return err
 		}

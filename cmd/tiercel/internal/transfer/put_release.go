@@ -71,7 +71,8 @@ type publisher struct {
 func (r *publisher) walk(source string) (items []local, err error) {
 	w := &walker{follow: r.o.Follow, tally: r.tally}
 	w.source(source, "", func(item local, _ error) bool {
-		if !strings.HasPrefix(item.target, "/"+releasePart+"/") {
+		top, _, below := strings.Cut(strings.TrimPrefix(item.target, "/"), "/")
+		if !below || top != releasePart && top != pythonState {
 			items = append(items, item)
 		}
 		return len(items) <= model.MaxReleaseFiles
@@ -97,6 +98,9 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	if err != nil {
 		return err
 	}
+	if len(list.Releases) == 0 {
+		return r.checkFirstRelease(ctx, items)
+	}
 	size := int64(0)
 	for _, item := range items {
 		size += item.size
@@ -109,6 +113,26 @@ func (r *publisher) chooseBase(ctx context.Context, items []local) error {
 	}
 	if r.repeat || i >= 0 && !r.o.Force {
 		r.base, r.tally.sum.ReusedFrom = r.c.InRelease(list.Releases[i].ID), list.Releases[i].Name
+	}
+	return nil
+}
+
+// checkFirstRelease returns an error if the directory has a file that items lack. No release could restore that file,
+// and the target may be a mistake, such as /models/ for /models/llm.
+func (r *publisher) checkFirstRelease(ctx context.Context, items []local) error {
+	paths := map[string]bool{}
+	for _, item := range items {
+		paths[r.dir+item.target[1:]] = true
+	}
+	for e, err := range r.c.List(ctx, r.dir, "") {
+		if err != nil {
+			return err
+		}
+		if !paths[e.File.Path] {
+			return model.Errorf(model.CodeConflict, "publish "+r.dir,
+				"the release would replace the whole directory and delete other files, such as %s; check the target, "+
+					"or first keep its files with 'tiercel release publish %s NAME'", shown(e.File.Path), shown(r.dir))
+		}
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ name.
 
 With --release, the one directory SRC is published as a release ('tiercel release --help'): its
 files replace all content of the target directory in one step, or not at all. Files that the
-current release has are not sent again, and share their bytes with it.`,
+current release has are not sent again, and share their bytes with it. The first release of a
+directory is rejected if it would delete files.`,
 		Example: `  tiercel put model.safetensors /models/
   tiercel put dataset /datasets/          # becomes /datasets/dataset/…
   tiercel put dataset/ /datasets/v2       # its contents become /datasets/v2/…
