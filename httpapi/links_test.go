@@ -47,6 +47,10 @@ func (*fakeLinks) Held(_ context.Context, _, after string, _ uint32) (*messages.
 	return &messages.LinkPage{Entries: []*messages.LinkEntry{{Path: "/h" + after}}, Next: "2"[len(after):]}, nil
 }
 
+func (*fakeLinks) Missing(_ context.Context, _, after string, _ uint32) (*messages.LinkPage, error) {
+	return &messages.LinkPage{Entries: []*messages.LinkEntry{{Path: "/m" + after}}, Next: "2"[len(after):]}, nil
+}
+
 func (*fakeLinks) Conflicts(_ context.Context, _, after string, _ uint32) (*messages.ListReply, error) {
 	return &messages.ListReply{Files: []*messages.ListedFile{{Path: "/c" + after}}, Next: "2"[len(after):]}, nil
 }
@@ -120,11 +124,11 @@ func TestLinks_ABadRequestSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestLinks_FilesArePagedAcrossBothStates(t *testing.T) {
+func TestLinks_FilesArePagedAcrossAllStates(t *testing.T) {
 	w := inMemory(t, Config{Links: &fakeLinks{}})
 	for query, want := range map[string]string{
-		"limit=1": "/h /h2 /c /c2 ", "state=held,conflict": "/h /h2/c /c2 ", "state=held": "/h /h2 ",
-		"state=conflict": "/c /c2 ",
+		"limit=1": "/h /h2 /m /m2 /c /c2 ", "state=held,conflict": "/h /h2/c /c2 ", "state=held": "/h /h2 ",
+		"state=conflict": "/c /c2 ", "state=conflict,missing": "/m /m2/c /c2 ",
 	} {
 		var page api.LinkFileList
 		got := ""

@@ -85,11 +85,13 @@ func (LinkQueue) EnumDescriptor() ([]byte, []int) {
 type LinkVerdict int32
 
 const (
-	LinkVerdict_LINK_DONE     LinkVerdict = 0 // applied, or the receiver has this or a newer change
-	LinkVerdict_LINK_SEND     LinkVerdict = 1 // it needs the content
-	LinkVerdict_LINK_REUSE    LinkVerdict = 2 // it has the content at that path, in another tier
-	LinkVerdict_LINK_NO_QUOTA LinkVerdict = 3
-	LinkVerdict_LINK_NO_LOCK  LinkVerdict = 4 // the file is locked, and the receiver's directory has no object lock
+	LinkVerdict_LINK_DONE       LinkVerdict = 0 // applied, or the receiver has this or a newer change
+	LinkVerdict_LINK_SEND       LinkVerdict = 1 // it needs the content
+	LinkVerdict_LINK_REUSE      LinkVerdict = 2 // it has the content at that path, in another tier
+	LinkVerdict_LINK_NO_QUOTA   LinkVerdict = 3
+	LinkVerdict_LINK_NO_LOCK    LinkVerdict = 4 // the file is locked, and the receiver's directory has no object lock
+	LinkVerdict_LINK_INCOMPLETE LinkVerdict = 5 // it needs files of the release first
+	LinkVerdict_LINK_CURRENT    LinkVerdict = 6 // it deletes its current release only when the next one has arrived
 )
 
 // Enum value maps for LinkVerdict.
@@ -100,13 +102,17 @@ var (
 		2: "LINK_REUSE",
 		3: "LINK_NO_QUOTA",
 		4: "LINK_NO_LOCK",
+		5: "LINK_INCOMPLETE",
+		6: "LINK_CURRENT",
 	}
 	LinkVerdict_value = map[string]int32{
-		"LINK_DONE":     0,
-		"LINK_SEND":     1,
-		"LINK_REUSE":    2,
-		"LINK_NO_QUOTA": 3,
-		"LINK_NO_LOCK":  4,
+		"LINK_DONE":       0,
+		"LINK_SEND":       1,
+		"LINK_REUSE":      2,
+		"LINK_NO_QUOTA":   3,
+		"LINK_NO_LOCK":    4,
+		"LINK_INCOMPLETE": 5,
+		"LINK_CURRENT":    6,
 	}
 )
 
@@ -146,6 +152,8 @@ const (
 	LinkQuery_PATHS   LinkQuery_Of = 3 // the entries of paths, without attributes
 	LinkQuery_CONTENT LinkQuery_Of = 4 // the same with attributes, extents and volumes
 	LinkQuery_FILES   LinkQuery_Of = 5 // the files of the scope in byte order, without attributes
+	LinkQuery_MISSING LinkQuery_Of = 6 // the paths that were offered and have not arrived, in byte order
+	LinkQuery_RELEASE LinkQuery_Of = 7 // the files of the release whose stored directory is the only one of `paths`
 )
 
 // Enum value maps for LinkQuery_Of.
@@ -157,6 +165,8 @@ var (
 		3: "PATHS",
 		4: "CONTENT",
 		5: "FILES",
+		6: "MISSING",
+		7: "RELEASE",
 	}
 	LinkQuery_Of_value = map[string]int32{
 		"STATE":   0,
@@ -165,6 +175,8 @@ var (
 		"PATHS":   3,
 		"CONTENT": 4,
 		"FILES":   5,
+		"MISSING": 6,
+		"RELEASE": 7,
 	}
 )
 
@@ -199,6 +211,8 @@ func (LinkQuery_Of) EnumDescriptor() ([]byte, []int) {
 // tombstone row: e/<id 16 hex>d<path> -> FileRow with link_stamp and ages_from_ms
 // pending row:   e/<id 16 hex>p<path> -> LinkPending
 // queue row:     e/<id 16 hex>q<queue><since, first_change and change, 16 hex each> -> path
+// floor row:     e/<id 16 hex>r<directory> -> LinkStamp of the newest activation of a release there
+// missing row:   e/<id 16 hex>w<path> -> LinkEntry that was offered, and has not arrived
 type LinkRow struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	Scope               *LinkScope             `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
@@ -217,6 +231,7 @@ type LinkRow struct {
 	// Pending paths whose first_change is below misdated_before have dates from before a step back of that clock.
 	MisdatedBefore uint64 `protobuf:"varint,14,opt,name=misdated_before,json=misdatedBefore,proto3" json:"misdated_before,omitempty"`
 	MisdatedFiles  uint64 `protobuf:"varint,15,opt,name=misdated_files,json=misdatedFiles,proto3" json:"misdated_files,omitempty"`
+	Missing        uint64 `protobuf:"varint,16,opt,name=missing,proto3" json:"missing,omitempty"` // counts the missing rows
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -352,6 +367,13 @@ func (x *LinkRow) GetMisdatedBefore() uint64 {
 func (x *LinkRow) GetMisdatedFiles() uint64 {
 	if x != nil {
 		return x.MisdatedFiles
+	}
+	return 0
+}
+
+func (x *LinkRow) GetMissing() uint64 {
+	if x != nil {
+		return x.Missing
 	}
 	return 0
 }
@@ -936,6 +958,7 @@ type LinkSite struct {
 	Unverified          bool   `protobuf:"varint,9,opt,name=unverified,proto3" json:"unverified,omitempty"`
 	ReceivedUntilUnixMs int64  `protobuf:"varint,10,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"`
 	DamagedAt           uint64 `protobuf:"varint,11,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which content was last found lost or damaged
+	Releases            bool   `protobuf:"varint,12,opt,name=releases,proto3" json:"releases,omitempty"`                    // its cluster version has releases
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1045,6 +1068,13 @@ func (x *LinkSite) GetDamagedAt() uint64 {
 		return x.DamagedAt
 	}
 	return 0
+}
+
+func (x *LinkSite) GetReleases() bool {
+	if x != nil {
+		return x.Releases
+	}
+	return false
 }
 
 // LinkReport is what the driver last logged in a cluster about the other one.
@@ -1318,8 +1348,9 @@ type LinkQuery struct {
 	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                          // entries; 0: as many as a page holds
 	MostBytes     uint64                 `protobuf:"varint,5,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"` // of QUEUE: the page ends after this much content; 0: no limit
 	Paths         []string               `protobuf:"bytes,6,rep,name=paths,proto3" json:"paths,omitempty"`
-	Through       string                 `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"` // of FILES: the last path; empty: to the end
-	Digest        []byte                 `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`   // of FILES: leave the entries out if they have this digest
+	Through       string                 `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`                             // of FILES: the last path; empty: to the end
+	Digest        []byte                 `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`                               // of FILES: leave the entries out if they have this digest
+	ForOperator   bool                   `protobuf:"varint,9,opt,name=for_operator,json=forOperator,proto3" json:"for_operator,omitempty"` // of QUEUE: also the releases that the other cluster is too old for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1408,6 +1439,13 @@ func (x *LinkQuery) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
+}
+
+func (x *LinkQuery) GetForOperator() bool {
+	if x != nil {
+		return x.ForOperator
+	}
+	return false
 }
 
 type LinkPage struct {
@@ -2391,7 +2429,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\"\xcf\x04\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xef\x04\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2408,7 +2446,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x0fdeletions_after\x18\f \x01(\x04R\x0edeletionsAfter\x12$\n" +
 	"\x0elatest_unix_ms\x18\r \x01(\x03R\flatestUnixMs\x12'\n" +
 	"\x0fmisdated_before\x18\x0e \x01(\x04R\x0emisdatedBefore\x12%\n" +
-	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\"\x96\x01\n" +
+	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\x12\x1e\n" +
+	"\amissing\x18\x10 \x01(\x04B\x04\xc0\xf3\x18\bR\amissing\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -2453,7 +2492,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x121\n" +
 	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\x126\n" +
 	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
-	"movedStamp\"\x86\x03\n" +
+	"movedStamp\"\xac\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2471,7 +2510,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x16received_until_unix_ms\x18\n" +
 	" \x01(\x03R\x13receivedUntilUnixMs\x12\x1d\n" +
 	"\n" +
-	"damaged_at\x18\v \x01(\x04R\tdamagedAt\"\x94\x01\n" +
+	"damaged_at\x18\v \x01(\x04R\tdamagedAt\x12$\n" +
+	"\breleases\x18\f \x01(\bB\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\breleases\"\x94\x01\n" +
 	"\n" +
 	"LinkReport\x12(\n" +
 	"\x04peer\x18\x01 \x01(\v2\x14.tiercel.v1.LinkSiteR\x04peer\x12\x1c\n" +
@@ -2497,7 +2537,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\aLinkRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xbf\x02\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xfc\x02\n" +
 	"\tLinkQuery\x12(\n" +
 	"\x02of\x18\x01 \x01(\x0e2\x18.tiercel.v1.LinkQuery.OfR\x02of\x12+\n" +
 	"\x05queue\x18\x02 \x01(\x0e2\x15.tiercel.v1.LinkQueueR\x05queue\x12\x14\n" +
@@ -2507,14 +2547,17 @@ const file_messages_links_proto_rawDesc = "" +
 	"most_bytes\x18\x05 \x01(\x04R\tmostBytes\x12\x14\n" +
 	"\x05paths\x18\x06 \x03(\tR\x05paths\x12\x18\n" +
 	"\athrough\x18\a \x01(\tR\athrough\x12\x16\n" +
-	"\x06digest\x18\b \x01(\fR\x06digest\"H\n" +
+	"\x06digest\x18\b \x01(\fR\x06digest\x12!\n" +
+	"\ffor_operator\x18\t \x01(\bR\vforOperator\"b\n" +
 	"\x02Of\x12\t\n" +
 	"\x05STATE\x10\x00\x12\t\n" +
 	"\x05NAMES\x10\x01\x12\t\n" +
 	"\x05QUEUE\x10\x02\x12\t\n" +
 	"\x05PATHS\x10\x03\x12\v\n" +
 	"\aCONTENT\x10\x04\x12\t\n" +
-	"\x05FILES\x10\x05\"\xec\x01\n" +
+	"\x05FILES\x10\x05\x12\v\n" +
+	"\aMISSING\x10\x06\x12\v\n" +
+	"\aRELEASE\x10\a\"\xec\x01\n" +
 	"\bLinkPage\x12'\n" +
 	"\x04link\x18\x01 \x01(\v2\x13.tiercel.v1.LinkRowR\x04link\x12(\n" +
 	"\x04site\x18\x02 \x01(\v2\x14.tiercel.v1.LinkSiteR\x04site\x12\x14\n" +
@@ -2601,14 +2644,16 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*`\n" +
+	"\fLINK_DELETED\x10\x05*\x87\x01\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
 	"\n" +
 	"LINK_REUSE\x10\x02\x12\x11\n" +
 	"\rLINK_NO_QUOTA\x10\x03\x12\x10\n" +
-	"\fLINK_NO_LOCK\x10\x04B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\fLINK_NO_LOCK\x10\x04\x12\x13\n" +
+	"\x0fLINK_INCOMPLETE\x10\x05\x12\x10\n" +
+	"\fLINK_CURRENT\x10\x06B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once
@@ -2713,6 +2758,7 @@ func file_messages_links_proto_init() {
 	if File_messages_links_proto != nil {
 		return
 	}
+	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_links_proto_msgTypes[15].OneofWrappers = []any{
 		(*ChangeLink_Create)(nil),

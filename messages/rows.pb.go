@@ -748,13 +748,17 @@ func (x *LockRule) GetInYears() bool {
 
 // LinkStamp names one change of a path in both clusters of a link (cluster/link).
 type LinkStamp struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Link          uint64                 `protobuf:"fixed64,1,opt,name=link,proto3" json:"link,omitempty"`                  // id of the link; a stamp of another link counts as none
-	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // LinkRole.epoch under which the change was made
-	TimeUs        uint64                 `protobuf:"varint,3,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"` // hybrid logical clock
-	Origin        uint64                 `protobuf:"fixed64,4,opt,name=origin,proto3" json:"origin,omitempty"`              // the master that made it: a hash of cluster, generation and term
-	Content       uint64                 `protobuf:"fixed64,5,opt,name=content,proto3" json:"content,omitempty"`            // names the bytes; stays the same through moves and changes of tier
-	Seen          []*LinkStamp_Seen      `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`                    // the newest change of each other origin that it replaced, newest first
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Link      uint64                 `protobuf:"fixed64,1,opt,name=link,proto3" json:"link,omitempty"`                  // id of the link; a stamp of another link counts as none
+	Epoch     uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // LinkRole.epoch under which the change was made
+	TimeUs    uint64                 `protobuf:"varint,3,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"` // hybrid logical clock
+	Origin    uint64                 `protobuf:"fixed64,4,opt,name=origin,proto3" json:"origin,omitempty"`              // the master that made it: a hash of cluster, generation and term
+	Content   uint64                 `protobuf:"fixed64,5,opt,name=content,proto3" json:"content,omitempty"`            // names the bytes; stays the same through moves and changes of tier
+	Seen      []*LinkStamp_Seen      `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`                    // the newest change of each other origin that it replaced, newest first
+	Published bool                   `protobuf:"varint,7,opt,name=published,proto3" json:"published,omitempty"`         // the activation of a release made the change, which travels with that release
+	// Of the record of a release: its newest activation. Of its deletion: the newest activation in its directory.
+	Activation    *LinkStamp `protobuf:"bytes,8,opt,name=activation,proto3" json:"activation,omitempty"`
+	WasCurrent    bool       `protobuf:"varint,9,opt,name=was_current,json=wasCurrent,proto3" json:"was_current,omitempty"` // of the deletion of a release: no release is current after it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +833,27 @@ func (x *LinkStamp) GetSeen() []*LinkStamp_Seen {
 		return x.Seen
 	}
 	return nil
+}
+
+func (x *LinkStamp) GetPublished() bool {
+	if x != nil {
+		return x.Published
+	}
+	return false
+}
+
+func (x *LinkStamp) GetActivation() *LinkStamp {
+	if x != nil {
+		return x.Activation
+	}
+	return nil
+}
+
+func (x *LinkStamp) GetWasCurrent() bool {
+	if x != nil {
+		return x.WasCurrent
+	}
+	return false
 }
 
 // manifest row: m/<manifest 16 hex>/<chunk 8 hex>: up to ManifestChunkExtents extents
@@ -3788,14 +3813,20 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bLockRule\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12\x19\n" +
-	"\bin_years\x18\x03 \x01(\bR\ainYears\"\xe9\x01\n" +
+	"\bin_years\x18\x03 \x01(\bR\ainYears\"\xf1\x02\n" +
 	"\tLinkStamp\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x06R\x04link\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\atime_us\x18\x03 \x01(\x04R\x06timeUs\x12\x16\n" +
 	"\x06origin\x18\x04 \x01(\x06R\x06origin\x12\x18\n" +
 	"\acontent\x18\x05 \x01(\x06R\acontent\x12.\n" +
-	"\x04seen\x18\x06 \x03(\v2\x1a.tiercel.v1.LinkStamp.SeenR\x04seen\x1a7\n" +
+	"\x04seen\x18\x06 \x03(\v2\x1a.tiercel.v1.LinkStamp.SeenR\x04seen\x12\"\n" +
+	"\tpublished\x18\a \x01(\bB\x04\xc0\xf3\x18\bR\tpublished\x12;\n" +
+	"\n" +
+	"activation\x18\b \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\bR\n" +
+	"activation\x12%\n" +
+	"\vwas_current\x18\t \x01(\bB\x04\xc0\xf3\x18\bR\n" +
+	"wasCurrent\x1a7\n" +
 	"\x04Seen\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x17\n" +
 	"\atime_us\x18\x02 \x01(\x04R\x06timeUs\";\n" +
@@ -4235,45 +4266,46 @@ var file_messages_rows_proto_depIdxs = []int32{
 	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
 	38, // 4: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	5,  // 5: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 6: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	11, // 7: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	12, // 8: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	30, // 9: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	30, // 10: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	16, // 11: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	15, // 12: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	17, // 13: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 14: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	8,  // 15: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	39, // 16: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	17, // 17: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	41, // 18: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	41, // 19: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	22, // 20: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	36, // 21: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	36, // 22: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
-	2,  // 23: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	26, // 24: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 25: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 26: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	35, // 27: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	34, // 28: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	31, // 29: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	29, // 30: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	30, // 31: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	28, // 32: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	30, // 33: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	42, // 34: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 35: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 36: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	33, // 37: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	40, // 38: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	39, // [39:39] is the sub-list for method output_type
-	39, // [39:39] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	9,  // 5: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	5,  // 6: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 7: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	11, // 8: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	12, // 9: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	30, // 10: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	30, // 11: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	16, // 12: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	15, // 13: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	17, // 14: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 15: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	8,  // 16: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	39, // 17: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	17, // 18: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	41, // 19: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	41, // 20: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	22, // 21: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	36, // 22: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	36, // 23: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	2,  // 24: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	26, // 25: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 26: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 27: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	35, // 28: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	34, // 29: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	31, // 30: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	29, // 31: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	30, // 32: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	28, // 33: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	30, // 34: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	42, // 35: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	3,  // 36: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 37: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	33, // 38: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	40, // 39: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }

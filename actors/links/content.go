@@ -46,7 +46,8 @@ func (s *Service) read(
 		p = &messages.LinkPiece{
 			Entry: p.Entry, Part: p.Part, Offset: p.Offset, Length: p.Length, Open: p.Open && !reuse,
 		}
-		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil { // or a busy file never arrives
+		// The present file is sent, or a busy one would never arrive. A published one travels only with its release.
+		if !reuse && (!p.Part || p.Open) && now.Row != nil && now.Stamp != nil && !now.Stamp.Published {
 			p.Entry, p.Offset, p.Length = link.Portable(now), 0, now.Row.SizeBytes
 		}
 		if err := r.fill(ctx, p, now.Row); err != nil {

@@ -89,6 +89,23 @@ func (t *transfer) done(problem string) {
 	}
 }
 
+// decided records a verdict that needs no transfer, and reports whether it is one.
+func (t *transfer) decided(verdict messages.LinkVerdict) bool {
+	switch verdict {
+	case messages.LinkVerdict_LINK_DONE:
+		t.done("")
+	case messages.LinkVerdict_LINK_NO_QUOTA:
+		t.done(noQuota)
+	case messages.LinkVerdict_LINK_NO_LOCK:
+		t.done(noLock)
+	case messages.LinkVerdict_LINK_CURRENT:
+		t.done(isCurrent)
+	default:
+		return false
+	}
+	return true
+}
+
 // sendPage offers the entries of a page, sends the content that the other cluster lacks, and logs the outcomes.
 func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	verdicts, err := l.to.offer(ctx, page.Entries)
@@ -96,23 +113,22 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 		return err
 	}
 	var acks []*messages.LinkAck
-	var whole, inParts []*transfer
+	var whole, inParts, releases []*transfer
 	for i, entry := range page.Entries {
 		verdict, size := messages.LinkVerdict(verdicts[i]), entry.Row.GetSizeBytes()
 		t := &transfer{
 			entry: entry, reuse: verdict == messages.LinkVerdict_LINK_REUSE,
 			ack: &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
 		}
-		switch t.ack.Queue = l.queueFor(size); {
-		case verdict == messages.LinkVerdict_LINK_DONE:
-			t.done("")
-		case verdict == messages.LinkVerdict_LINK_NO_QUOTA:
-			t.done(noQuota)
-		case verdict == messages.LinkVerdict_LINK_NO_LOCK:
-			t.done(noLock)
+		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE
+		switch t.ack.Queue = l.queueFor(max(size, entry.Pending.Bytes)); {
+		case t.decided(verdict):
 		case (entry.Pending.Reason == noQuota || entry.Pending.Reason == noLock) && size > 0: // it is accepted now
 			t.ack.Queue = messages.LinkQueue_LINK_FRESH
 		case t.ack.Queue != l.queue:
+		case isRelease:
+			releases = append(releases, t)
+			continue
 		case size <= l.stride.Load():
 			whole = append(whole, t)
 		default:
@@ -126,6 +142,14 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 	}
 	if err := l.acknowledge(ctx, page, acks); err != nil {
 		return err
+	}
+	for _, t := range releases {
+		if err := l.sendRelease(ctx, t); err != nil {
+			return err
+		}
+		if err := l.acknowledge(ctx, page, []*messages.LinkAck{t.ack}); err != nil {
+			return err
+		}
 	}
 	return l.each(ctx, len(inParts), window/2, func(ctx context.Context, i int) error {
 		if err := l.sendInParts(ctx, inParts[i]); err != nil {

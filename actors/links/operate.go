@@ -300,22 +300,3 @@ func (s *Service) Promote(ctx context.Context, name string) (*messages.LinkStatu
 	}
 	return status, nil
 }
-
-// Held returns a page of the files that this cluster cannot send, each with the reason in its Pending.
-func (s *Service) Held(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error) {
-	query := &messages.LinkQuery{
-		Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, After: after, Limit: limit,
-	}
-	return s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, query, false)
-}
-
-// Conflicts returns a page of the versions that lost a conflict in this cluster, at their link.ConflictPath.
-func (s *Service) Conflicts(ctx context.Context, name, after string, limit uint32) (*messages.ListReply, error) {
-	page, err := s.named(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	return s.cfg.Cluster.List(ctx, &messages.List{
-		Tenant: page.Link.Scope.Tenant, Prefix: link.ConflictsDir(name), After: after, Limit: limit,
-	})
-}

@@ -56,8 +56,8 @@ func (c *Client) RemoveLink(ctx context.Context, name string) (api.LinkRemoval, 
 	})
 }
 
-// LinkFiles returns a page of this cluster's files in the state held or conflict, or in both if state is empty. cursor
-// is empty at first.
+// LinkFiles returns a page of this cluster's files in the state held, missing or conflict, or in all if state is empty.
+// cursor is empty at first.
 func (c *Client) LinkFiles(ctx context.Context, name, state, cursor string) (api.LinkFileList, error) {
 	query := given("state", state, "cursor", cursor)
 	return get[api.LinkFileList](ctx, c, "files of link "+name, below(linksPath, name, "files"), query)

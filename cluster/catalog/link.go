@@ -103,6 +103,7 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		l.row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
 		noteReport(l.row.Report, k.Report, e.cmd.ProposedUnixMs)
+		c.forgetWithdrawn(l, k.Report.GetPeer())
 		if link.Verifies(k.Report.GetWalk(), c.cluster.ClusterId, c.linkOrigin()) {
 			l.row.VerifiedOrigin = c.linkOrigin()
 		}
@@ -237,13 +238,12 @@ func (a *audit) links() {
 	c := a.c
 	for _, l := range c.links {
 		want, queued := proto.CloneOf(l.row), 0
-		want.MisdatedFiles = 0
+		want.MisdatedFiles, want.Missing = 0, uint64(len(c.keysBelow(l.missingKey(""))))
 		for _, q := range want.Queues {
 			q.Reset()
 		}
-		var paths []string
 		c.ascend(l.root()+"q", func(string, string) bool { queued++; return true })
-		c.ascend(l.pendingKey(""), func(path, _ string) bool { paths = append(paths, path); return true })
+		paths := c.keysBelow(l.pendingKey(""))
 		for _, path := range paths {
 			p := c.pendingAt(l, path)
 			want.Queues[p.Queue].Files++

@@ -152,6 +152,7 @@ func (c *Catalog) noteStamp(l *linkEnd, path string, stamp *messages.LinkStamp, 
 		l.row.ClockUs = max(l.row.ClockUs, stamp.TimeUs)
 		c.touch(l)
 	}
+	c.arrived(l, path, stamp)
 	if deleted {
 		c.setRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.agesFrom()})
 	} else {

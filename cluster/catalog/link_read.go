@@ -54,6 +54,8 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 	switch q.GetOf() {
 	case messages.LinkQuery_QUEUE:
 		c.readQueue(l, q, page)
+	case messages.LinkQuery_MISSING:
+		c.readMissing(l, q, page)
 	case messages.LinkQuery_FILES:
 		c.readLinkedFiles(l, q, page)
 	case messages.LinkQuery_PATHS, messages.LinkQuery_CONTENT:

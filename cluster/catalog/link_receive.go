@@ -102,7 +102,10 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		}
 	}
 	for i, in := range entries {
-		res.Verdicts[i] = byte(c.applyOffered(e, l, in, moved[i], i))
+		verdict := c.applyOffered(e, l, in, moved[i], i)
+		if res.Verdicts[i] = byte(verdict); verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil {
+			c.noteMissing(l, in)
+		}
 	}
 	return res
 }

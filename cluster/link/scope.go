@@ -22,6 +22,8 @@ const (
 	// MaxEntries bounds the entries of one page or command, and MaxPageBytes their encoded size.
 	MaxEntries   = 2000
 	MaxPageBytes = 256 << 10
+	// MaxMissing bounds the paths that a cluster remembers as offered and not arrived.
+	MaxMissing = 10_000
 	// MaxReasonBytes bounds the text that is kept for a held file or a broken connection.
 	MaxReasonBytes = 400
 	// TombstoneSeconds is how long a deletion is remembered: 90 days, and in any case until it was sent.

@@ -92,10 +92,10 @@ type LinkFileList struct {
 	NextCursor string     `json:"next_cursor"` // asks for the next page; empty at the end
 }
 
-// LinkFile is a file that cannot be sent, or a version that lost a conflict.
+// LinkFile is a file that cannot be sent or has not arrived, or a version that lost a conflict.
 type LinkFile struct {
 	Path      string `json:"path"`       // where it is in this cluster
-	State     string `json:"state"`      // held or conflict
+	State     string `json:"state"`      // held, missing or conflict
 	SizeBytes int64  `json:"size_bytes"` // 0 for a deletion
 	Reason    string `json:"reason"`     // for people
 }

@@ -26,6 +26,7 @@ type Links interface {
 	Switch(ctx context.Context, name string) (*messages.LinkStatus, error)
 	Promote(ctx context.Context, name string) (*messages.LinkStatus, error)
 	Held(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error)
+	Missing(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error)
 	Conflicts(ctx context.Context, name, after string, limit uint32) (*messages.ListReply, error)
 	Serve(ctx context.Context, call *messages.LinkCall) (*messages.LinkAnswer, error)
 }

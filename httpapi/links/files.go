@@ -11,55 +11,73 @@ import (
 	"tiercel/httpapi/parse"
 )
 
-// Files answers with a page of the held files, followed by the conflicts. The place of a cursor is "state:after".
+// fileStates are the states of the files that need attention, in the order in which they are listed.
+var fileStates = []string{"held", "missing", "conflict"}
+
+// Files answers with a page of the files in the requested states. The place of a cursor is "state:after".
 func (r Request) Files(ctx context.Context) error {
-	states := cmp.Or(r.Params["state"], "held,conflict")
-	if !slices.Contains([]string{"held", "conflict", "held,conflict", "conflict,held"}, states) {
-		return parse.BadQuery("the state %q must be held, conflict, or both with a comma between", parse.Clip(states))
+	asked := cmp.Or(r.Params["state"], strings.Join(fileStates, ","))
+	named := strings.Split(asked, ",")
+	states := slices.DeleteFunc(slices.Clone(fileStates), func(s string) bool { return !slices.Contains(named, s) })
+	if len(states) != len(named) {
+		return parse.BadQuery("the state %q must be held, missing, conflict, or several of them with commas between",
+			parse.Clip(asked))
 	}
 	limit, err := r.Limit(model.MaxListLimit, model.MaxListLimit)
 	if err != nil {
 		return err
 	}
-	place := "held:"
+	place := states[0] + ":"
 	if cursor := r.Params["cursor"]; cursor != "" {
-		place, err = parse.DecodeCursor(cursor, r.name, "link", states)
-	} else if states == "conflict" {
-		place = "conflict:"
-	}
-	out := api.LinkFileList{Files: []api.LinkFile{}}
-	if after, ok := strings.CutPrefix(place, "held:"); ok {
-		if place, err = r.appendHeld(ctx, &out, after, int(limit)); err == nil && place == "" && states != "held" {
-			place = "conflict:"
+		if place, err = parse.DecodeCursor(cursor, r.name, "link", asked); err != nil {
+			return err
 		}
 	}
-	if after, ok := strings.CutPrefix(place, "conflict:"); ok && len(out.Files) < int(limit) {
-		place, err = r.appendConflicts(ctx, &out, after, int(limit)-len(out.Files))
-	}
-	if err != nil {
-		return err
+	out := api.LinkFileList{Files: []api.LinkFile{}}
+	for i, state := range states {
+		after, ok := strings.CutPrefix(place, state+":")
+		if !ok || len(out.Files) >= int(limit) {
+			continue
+		}
+		switch after, err = r.appendFiles(ctx, &out, state, after, int(limit)-len(out.Files)); {
+		case err != nil:
+			return err
+		case after != "":
+			place = state + ":" + after
+		case i+1 < len(states):
+			place = states[i+1] + ":"
+		default:
+			place = ""
+		}
 	}
 	if place != "" {
-		out.NextCursor = parse.EncodeCursor(r.name, "link", states, place)
+		out.NextCursor = parse.EncodeCursor(r.name, "link", asked, place)
 	}
 	return r.AnswerValue(out)
 }
 
-// appendHeld returns the place of the next held files, or "".
-func (r Request) appendHeld(ctx context.Context, out *api.LinkFileList, after string, limit int) (string, error) {
-	page, err := r.links.Held(ctx, r.name, after, uint32(limit))
+// appendFiles appends a page of the files in one state, and returns where the next page begins, or "".
+func (r Request) appendFiles(
+	ctx context.Context, out *api.LinkFileList, state, after string, limit int,
+) (string, error) {
+	read, reason := r.links.Held, ""
+	switch state {
+	case "conflict":
+		return r.appendConflicts(ctx, out, after, limit)
+	case "missing":
+		read, reason = r.links.Missing, "the other cluster has offered it, and it has not arrived"
+	}
+	page, err := read(ctx, r.name, after, uint32(limit))
 	for _, e := range page.GetEntries() {
 		out.Files = append(out.Files, api.LinkFile{
-			Path: e.Path, State: "held", SizeBytes: int64(e.Row.GetSizeBytes()), Reason: e.Pending.GetReason(),
+			Path: e.Path, State: state, SizeBytes: int64(e.Row.GetSizeBytes()),
+			Reason: cmp.Or(reason, e.Pending.GetReason()),
 		})
 	}
-	if page.GetNext() == "" {
-		return "", err
-	}
-	return "held:" + page.Next, err
+	return page.GetNext(), err
 }
 
-// appendConflicts returns the place of the next conflicts, or "".
+// appendConflicts is appendFiles for conflicts.
 func (r Request) appendConflicts(
 	ctx context.Context, out *api.LinkFileList, after string, limit int,
 ) (string, error) {
@@ -71,8 +89,5 @@ func (r Request) appendConflicts(
 			Reason: "the other cluster changed the file without knowing this version",
 		})
 	}
-	if page.GetNext() == "" {
-		return "", err
-	}
-	return "conflict:" + page.Next, err
+	return page.GetNext(), err
 }

@@ -113,11 +113,12 @@ func linkFilesCommand() *cli.Command {
 	var state string
 	cmd := cli.Client(&cli.Command{
 		Use:   "files LINK",
-		Short: "List the files that are held or lost a conflict",
+		Short: "List the files that are held, missing or lost a conflict",
 		Long: `Lists the files of this cluster that need attention; the other cluster has its own list.
-A held file cannot be sent, and is retried automatically. A conflict is a version that lost
-against a change in the other cluster: copy it back if you want it, then delete it. The
-paths are those of the link's tenant: with an admin's token, give get and rm --tenant.`,
+A held file cannot be sent, and is retried automatically. A missing file was offered by the
+other cluster, and has not arrived. A conflict is a version that lost against a change in
+the other cluster: copy it back if you want it, then delete it. The paths are those of the
+link's tenant: with an admin's token, give get and rm --tenant.`,
 		Example: "  tiercel link files west\n  tiercel link files west --state conflict",
 	}, func(c *cli.Call) error {
 		files, err := cli.Collect(tiercel.Pages(func(cursor string) ([]api.LinkFile, string, error) {
@@ -133,8 +134,8 @@ paths are those of the link's tenant: with an admin's token, give get and rm --t
 		}
 		return nil
 	})
-	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: held or conflict")
-	cli.CompleteFlag(cmd, "state", "held", "conflict")
+	cmd.Flags().StringVar(&state, "state", "", "only files in this `STATE`: held, missing or conflict")
+	cli.CompleteFlag(cmd, "state", "held", "missing", "conflict")
 	return cmd
 }
 

@@ -75,8 +75,9 @@ func promoteLinkCommand() *cli.Command {
 		Use:   "promote LINK",
 		Short: "Take writes in this cluster because the source is lost",
 		Long: `Immediately makes this cluster the source, without contacting the other one, and prints
-the time up to which it has all changes. When the old source returns, it becomes the
-target and delivers its unsent changes. If both clusters run, use 'tiercel link switch'.`,
+the time up to which it has all changes, and the files that are known to be missing. When
+the old source returns, it becomes the target and delivers its unsent changes. If both
+clusters run, use 'tiercel link switch'.`,
 		Example: "  tiercel link promote west --server https://west-1.example:8880",
 	}, func(c *cli.Call) error {
 		l, err := c.Conn.ChangeLink(c.Context(), c.Args[0], "promote")
@@ -87,8 +88,27 @@ target and delivers its unsent changes. If both clusters run, use 'tiercel link 
 		if l.Backlog.Files > 0 {
 			description += "\nnot delivered at the last contact: " + describeAmount(l.Backlog)
 		}
+		if err == nil && !c.JSON {
+			description += describeMissing(c, l.Name)
+		}
 		return c.Result(l, err, "%s\n", description)
 	})
+}
+
+// maxNamedMissing is how many missing files a promotion prints.
+const maxNamedMissing = 20
+
+// describeMissing returns lines that name the first missing files. An error is only mentioned, because the promotion
+// has succeeded.
+func describeMissing(c *cli.Call, name string) (lines string) {
+	page, err := c.Conn.LinkFiles(c.Context(), name, "missing", "")
+	for _, f := range page.Files[:min(len(page.Files), maxNamedMissing)] {
+		lines += "\nmissing: " + f.Path
+	}
+	if err != nil || len(page.Files) > maxNamedMissing {
+		lines += "\nfor all files that are known to be missing, run 'tiercel link files " + name + " --state missing'"
+	}
+	return lines
 }
 
 // await requests an action and waits for it to finish. It fails if the link is paused, or disconnected for --timeout.

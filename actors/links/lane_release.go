@@ -1,0 +1,65 @@
+package links
+
+import (
+	"context"
+
+	"tiercel/messages"
+)
+
+const (
+	incomplete = "not all files of the release have arrived; it is tried again"
+	isCurrent  = "the receiving cluster keeps this release until the next one has arrived"
+)
+
+// sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first
+// file with a problem holds the release.
+func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
+	query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.entry.Path}}
+	for more := true; more; more = query.After != "" {
+		page, err := l.from.query(ctx, query)
+		if err != nil {
+			return err
+		}
+		files, err := l.sendReleaseFiles(ctx, page.Entries)
+		if err != nil {
+			return err
+		}
+		for _, t := range files {
+			if !t.ack.Sent {
+				record.done(t.ack.Reason)
+				return nil
+			}
+		}
+		query.After = page.Next
+	}
+	verdicts, err := l.to.offer(ctx, []*messages.LinkEntry{record.entry})
+	if err == nil && !record.decided(messages.LinkVerdict(verdicts[0])) {
+		record.done(incomplete)
+	}
+	return err
+}
+
+// sendReleaseFiles returns the outcome of each file. The files are in no queue, so nothing is acknowledged.
+func (l *lane) sendReleaseFiles(ctx context.Context, entries []*messages.LinkEntry) (all []*transfer, _ error) {
+	verdicts, err := l.to.offer(ctx, entries)
+	if err != nil {
+		return nil, err
+	}
+	var whole, inParts []*transfer
+	for i, entry := range entries {
+		t := &transfer{entry: entry, ack: &messages.LinkAck{Reason: incomplete}}
+		switch all = append(all, t); {
+		case t.decided(messages.LinkVerdict(verdicts[i])):
+		case entry.Row.GetSizeBytes() <= l.stride.Load():
+			whole = append(whole, t)
+		default:
+			inParts = append(inParts, t)
+		}
+	}
+	if err := l.sendWhole(ctx, whole); err != nil {
+		return nil, err
+	}
+	return all, l.each(ctx, len(inParts), window/2, func(ctx context.Context, i int) error {
+		return l.sendInParts(ctx, inParts[i])
+	})
+}
