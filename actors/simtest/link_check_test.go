@@ -153,6 +153,9 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 	others, otherTiers := w.b.contents(linkedDir)
 	require.True(w.t, slices.Equal(files, others) && slices.Equal(tiers, otherTiers), "the sites differ:\n%v\n%v",
 		files, others)
+	if w.params.releases {
+		require.Equal(w.t, w.a.releaseState(), w.b.releaseState(), "the sites have different releases")
+	}
 	w.world.Run(time.Second) // a lane may still be sending what another one has sent
 	work := w.wan.work
 	w.world.Run(link.ReportEvery)

@@ -36,6 +36,9 @@ type linkParams struct {
 	nodes  [2]int // of each site; 0: one
 	twoWay bool
 	limit  uint64 // bytes per second
+
+	releases bool // modelDir is linked, too
+	faulty   bool // clients and faults are random
 }
 
 // twoSites is two clusters in one world. The link is added in a, which therefore drives it.
@@ -47,6 +50,9 @@ type twoSites struct {
 	wan    wan
 	edits  []*edit
 	paths  []string // that got one content only, and may be moved
+
+	stagings  int
+	published map[string]string // the name of each release by its contentOf
 
 	restoredAt time.Duration // when a site last went back to an older state
 	rolledBack bool          // it kept its generation, and the link has not been in sync since
@@ -77,6 +83,7 @@ type siteNode struct {
 func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	t.Cleanup(sim.DeterministicRand(p.seed))
 	w := &twoSites{t: t, params: p, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}}
+	w.published = map[string]string{}
 	for i, s := range w.sites() {
 		nodes := max(1, p.nodes[i])
 		s.story = newStory(Params{
@@ -129,6 +136,7 @@ func (s *site) boot(h *host, rt runtime.Runtime) error {
 	n.Go(func() {
 		for n.Sleep(n.ctx, s.duration(0, time.Duration(len(s.hosts))*600*time.Millisecond)) {
 			s.checkHost(h)
+			s.checkReleases(h)
 			n.Go(func() { n.status(); n.checkDue() })
 		}
 	})
@@ -169,10 +177,14 @@ func (w *twoSites) until(what string, holds func() bool) {
 }
 
 func (w *twoSites) addLink() {
+	prefixes := []string{linkedDir}
+	if w.params.releases {
+		prefixes = append(prefixes, modelDir)
+	}
 	w.a.must(func(n *siteNode) error {
 		_, err := n.links.Add(n.ctx, &messages.LinkRow{
 			Scope: &messages.LinkScope{
-				Name: linkName, Tenant: clientTenant, Prefixes: []string{linkedDir}, TwoWay: w.params.twoWay,
+				Name: linkName, Tenant: clientTenant, Prefixes: prefixes, TwoWay: w.params.twoWay,
 			},
 			Terms: &messages.LinkTerms{Settings: &messages.LinkSettings{BytesPerSecond: w.params.limit}},
 			Dial:  &messages.LinkDial{Endpoints: []string{"https://b"}},

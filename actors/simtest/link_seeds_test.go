@@ -67,6 +67,7 @@ func (w *twoSites) suffer() {
 // playLink plays one seed to its end and checks it.
 func playLink(t *testing.T, seed uint64) *twoSites {
 	p := linkParams{seed: seed, twoWay: seed%2 == 0, nodes: [...][2]int{{1, 1}, {3, 1}, {1, 3}, {1, 1}, {3, 3}}[seed%5]}
+	p.releases, p.faulty = seed%11 > 3, true
 	if seed%7 < 2 {
 		p.limit = 8 * pieceBytes
 	}
@@ -86,7 +87,14 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 			e.ackedAt = 0
 		}
 	}
+	if p.releases && random.IntN(2) == 0 {
+		w.a.publish("r0", largeBytes)
+	}
 	w.addLink()
+	if p.releases {
+		w.a.keepPublishing()
+		w.b.keepPublishing()
+	}
 	w.a.keepWriting()
 	w.b.keepWriting()
 	w.suffer()
@@ -131,6 +139,7 @@ func TestLinkSeeds(t *testing.T) {
 	if n >= 100 {
 		for _, what := range []string{
 			"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice",
+			"release published",
 		} {
 			assert.NotZero(t, fired[what], "never seen: %s", what)
 		}

@@ -1,0 +1,177 @@
+package simtest
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// modelDir is linked, and changes only by releases.
+const modelDir = "/models/llm/"
+
+func (n *siteNode) releases() releases.Service {
+	return releases.Service{Store: n.edge, Tenant: clientTenant}
+}
+
+// contentOf describes files in the order of their paths, which are taken relative to dir.
+func contentOf(dir string, files []*messages.ListedFile) (content string) {
+	for _, f := range files {
+		content += fmt.Sprintf("%s=%08x ", strings.TrimPrefix(f.Path, dir), f.Row.Crc32C)
+	}
+	return content
+}
+
+// publish stages and publishes a release. One of its files never changes, and one has a name of its own.
+func (n *siteNode) publish(name string, shardBytes int) error {
+	w := n.site.both
+	w.stagings++
+	staging := fmt.Sprint("/staged/", w.stagings, "/")
+	var puts []*messages.Put
+	var files []*messages.ListedFile
+	for i, path := range []string{"config", "index", fmt.Sprint("only-", w.stagings), "shard"} {
+		body := make([]byte, [...]int{largeBytes, smallBytes, smallBytes, shardBytes}[i])
+		if i > 0 {
+			randomReader{n.site.random}.Read(body)
+		}
+		puts = append(puts, &messages.Put{Body: body, File: &messages.FileAttributes{
+			Tenant: clientTenant, Path: staging + path, TierAsked: 1, SizeBytes: uint64(len(body)), Crc32C: crcOf(body),
+		}})
+		files = append(files, &messages.ListedFile{Path: path, Row: &messages.FileRow{Crc32C: crcOf(body)}})
+	}
+	if _, err := n.edge.PutGroup(n.ctx, puts); err != nil {
+		return err
+	}
+	w.published[contentOf("", files)] = name
+	count := uint64(len(files))
+	_, err := n.releases().Publish(n.ctx,
+		releases.Publication{Directory: modelDir, Name: name, From: staging, ExpectFiles: &count})
+	if err == nil {
+		n.site.count("release published")
+	}
+	return err
+}
+
+func (s *site) publish(name string, shardBytes int) {
+	s.both.t.Helper()
+	s.must(func(n *siteNode) error { return n.publish(name, shardBytes) })
+}
+
+// keepPublishing publishes, activates, marks and deletes releases until the faults end. Names repeat. It deletes no
+// release that is current here.
+func (s *site) keepPublishing() {
+	if s.faultsEnded {
+		return
+	}
+	s.world.At(s.duration(0, 1500*time.Millisecond), s.keepPublishing)
+	random := s.world.Rand()
+	name := fmt.Sprint("r", random.IntN(8))
+	s.start(func(n *siteNode) {
+		switch r, err := n.releases().Get(n.ctx, modelDir, name); {
+		case err != nil:
+			_ = n.publish(name, [...]int{smallBytes, largeBytes, hugeBytes}[random.IntN(3)])
+		case r.Order%2 == 0 && random.IntN(2) == 0:
+			_, _ = n.releases().Activate(n.ctx, modelDir, name, nil)
+		case random.IntN(4) == 0:
+			_, _ = n.releases().SetKeep(n.ctx, modelDir, name, !r.Keep)
+		case r.Order%2 == 1 && !r.Current: // never activated again
+			_ = n.releases().Delete(n.ctx, modelDir, name)
+		}
+	})
+}
+
+// checkReleases checks that each named release is complete, and that the plain directory is the current release. It
+// reads a host's catalog, so it sees the state between two log entries.
+func (s *site) checkReleases(h *host) {
+	if h.catalog == nil || !s.both.params.releases {
+		return
+	}
+	list := func(dir string) []*messages.ListedFile {
+		files, _, _ := h.catalog.List(clientTenant, dir, "", "", model.MaxListLimit)
+		return files
+	}
+	current := h.catalog.Version(clientTenant, release.CurrentPath(modelDir), 0).GetMeta()[release.MetaName]
+	plain := contentOf(modelDir, list(modelDir))
+	if plain != "" && s.both.published[plain] == "" && !s.both.mayMix() {
+		s.violate("a mix of releases: the directory in %s has %s", s.name, plain)
+	}
+	if plain != "" && current == "" && !s.both.mayMix() {
+		s.violate("no release is current in %s", s.name)
+	}
+	for _, f := range list(release.NamePath(modelDir, "")) {
+		r := release.FromRecord(modelDir, f.Row)
+		dir := release.FilesDir(modelDir, r.Id)
+		switch content := contentOf(dir, list(dir)); {
+		case s.both.published[content] != r.Name:
+			s.violate("an incomplete release: %s in %s has %s", r.Name, s.name, content)
+		case r.Name == current && content != plain:
+			s.violate("the directory in %s has %s, and its current release %s", s.name, plain, content)
+		}
+	}
+}
+
+// mayMix reports whether a current release may have been deleted, which makes its files plain ones. Clients delete none
+// knowingly, but two sites that both take writes may disagree about which one is current.
+func (w *twoSites) mayMix() bool {
+	return w.params.faulty && (w.params.twoWay || w.restoredAt != 0 || w.a.fired["promotion during a cut"] > 0)
+}
+
+// releaseState describes the site's releases and its plain directory. It reads all their bytes, and requires that no
+// files are left of other releases.
+func (s *site) releaseState() (state []string) {
+	s.both.t.Helper()
+	s.must(func(n *siteNode) error {
+		all, err := n.releases().List(n.ctx, modelDir)
+		if err != nil {
+			return err
+		}
+		plain, err := n.list(modelDir)
+		state = []string{contentOf(modelDir, plain)}
+		for _, r := range all {
+			state = append(state, fmt.Sprint(r.Name, " ", r.Id, " current:", r.Current, " keep:", r.Keep))
+			files, _ := n.releases().AllFiles(n.ctx, r)
+			for _, f := range files {
+				n.checkBytes(releases.StoredPath(r, f.Path))
+			}
+		}
+		for _, f := range plain {
+			n.checkBytes(f.Path)
+		}
+		return err
+	})
+	require.Len(s.both.t, s.releaseFiles(), 4*(len(state)-1), "files of no release are left in %s", s.name)
+	slices.Sort(state[1:])
+	return state
+}
+
+func (s *site) releaseFiles() []*messages.ListedFile {
+	files, _, _ := s.master().catalog.List(clientTenant, release.Store(modelDir)+release.KindFile+"/", "", "",
+		model.MaxListLimit)
+	return files
+}
+
+func (n *siteNode) checkBytes(path string) {
+	t := n.site.both.t
+	found, err := n.edge.Stat(n.ctx, clientTenant, path, true)
+	require.NoError(t, err)
+	body := make([]byte, found.Row.SizeBytes)
+	content, err := n.edge.Content(n.ctx, clientTenant, path, found.Row, 0, found.Row.SizeBytes)
+	require.NoError(t, err)
+	defer content.Close()
+	if _, err := io.ReadFull(content, body); err != nil || crcOf(body) != found.Row.Crc32C {
+		n.site.violate("%s in %s has other bytes: %v", path, n.site.name, err)
+	}
+}
+
+// current returns the name of the site's current release, or "".
+func (s *site) current() string {
+	return s.master().catalog.Version(clientTenant, release.CurrentPath(modelDir), 0).GetMeta()[release.MetaName]
+}

@@ -1,0 +1,109 @@
+package simtest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
+	p := linkParams{seed: 21, releases: true, limit: 8 * pieceBytes}
+	eachDirection(t, p, func(t *testing.T, w *twoSites, from, to *site) {
+		for _, name := range []string{"one", "two"} {
+			from.publish(name, hugeBytes)
+			w.inSync()
+			require.Equal(t, name, to.current())
+		}
+		from.must(func(n *siteNode) error { _, err := n.releases().Activate(n.ctx, modelDir, "one", nil); return err })
+		w.converge()
+		require.Equal(t, "one", to.current())
+		require.Equal(t, largeBytes+2*(hugeBytes+2*smallBytes), w.wan.content)
+	})
+}
+
+func TestLinkRelease_TheFirstCopyShowsNoMix(t *testing.T) {
+	w := newTwoSites(t, linkParams{seed: 22, releases: true, limit: 8 * pieceBytes})
+	w.a.publish("one", hugeBytes)
+	w.a.publish("two", hugeBytes)
+	w.addLink()
+	w.converge()
+	require.Equal(t, "two", w.b.current())
+}
+
+func TestLinkRelease_APromotedSiteHasTheOldReleaseAndNamesTheNewOne(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 23, releases: true, limit: 4 * pieceBytes})
+	w.a.publish("one", smallBytes)
+	w.inSync()
+	before := w.b.releaseState()
+	w.a.publish("two", hugeBytes)
+	w.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "one") })
+	w.until("some files have arrived", func() bool { return len(w.b.releaseFiles()) == 7 })
+	w.wan.cuts++
+	w.world.Run(time.Second)
+	w.b.must((*siteNode).promote)
+	require.Equal(t, before, w.b.releaseState())
+	w.b.must(func(n *siteNode) error {
+		page, err := n.links.Missing(n.ctx, linkName, "", 0)
+		require.Len(t, page.GetEntries(), 1)
+		require.Equal(t, release.NamePath(modelDir, "two"), page.Entries[0].Path)
+		return err
+	})
+	w.wan.cuts--
+	w.converge()
+	require.Equal(t, "two", w.b.current(), "the old source delivers what it had")
+}
+
+func TestLinkRelease_TheTargetKeepsItsReleaseWhileTheNextIsHeld(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 24, releases: true})
+	w.b.must(func(n *siteNode) error { return n.setQuota(hugeBytes) })
+	w.a.publish("one", smallBytes)
+	w.inSync()
+	w.a.publish("two", hugeBytes)
+	w.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "one") })
+	w.a.reach(link.StateHeld)
+	w.world.Run(8 * time.Second)
+	require.Equal(t, "one", w.b.current())
+	w.b.must(func(n *siteNode) error { return n.setQuota(0) })
+	w.converge()
+}
+
+func TestLinkRelease_AFastSourceDoesNotStarveTheTarget(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 25, releases: true, limit: 4 * pieceBytes})
+	w.a.must(func(n *siteNode) error {
+		_, err := n.Ask(n.ctx, n.Local(gatewayPath), &messages.EditVersions{
+			Header: &messages.Header{BudgetMs: 30_000},
+			Kind: &messages.EditVersions_Lifecycle{Lifecycle: &messages.SetLifecycle{
+				Tenant: clientTenant, Prefix: modelDir, Rules: []*messages.LifecycleRule{{Prefix: modelDir, KeepReleases: 3}},
+			}},
+		})
+		return err
+	})
+	seen := map[string]bool{}
+	for i := range 60 {
+		w.a.publish(fmt.Sprint("step-", i), hugeBytes)
+		w.world.Run(400 * time.Millisecond)
+		seen[w.b.current()] = true
+		require.LessOrEqual(t, len(w.a.releaseFiles()), 4*6, "the source keeps too many releases")
+	}
+	require.Greater(t, len(seen), 3, "the target has shown only %v", seen)
+	w.converge()
+	require.Equal(t, "step-59", w.b.current())
+}
+
+func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 26, releases: true, twoWay: true})
+	w.wan.cuts++
+	w.a.publish("earlier", largeBytes)
+	w.world.Run(time.Second)
+	w.b.publish("later", largeBytes)
+	w.wan.cuts--
+	w.converge()
+	require.Equal(t, "later", w.a.current())
+	require.Len(t, w.a.releaseState(), 3)
+}
