@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -30,7 +31,11 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 
 // checkAttributes refuses a file with attributes that a row must not have.
 func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messages.CommandResult {
-	if refused := c.checkName(file.GetTenant(), file.GetPath()); refused != nil {
+	path := file.GetPath()
+	if file.GetLinkStamp() != nil && c.since(upgrade.Releases) && model.CheckStoredPath(path) == nil {
+		path = release.UserPath(path) // receiveReleaseFile decides
+	}
+	if refused := c.checkName(file.GetTenant(), path); refused != nil {
 		return refused
 	}
 	if file.SizeBytes > model.MaxContentBytes {

@@ -9,6 +9,7 @@ import (
 
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -51,7 +52,11 @@ func (c *Catalog) linkNamed(ref *messages.LinkRef) *linkEnd {
 	})
 }
 
+// linkOver returns the link that replicates a path of users, or nil.
 func (c *Catalog) linkOver(tenant, path string) *linkEnd {
+	if len(c.links) == 0 || model.InReleasesDir(path) || c.inStaging(path) {
+		return nil
+	}
 	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
 }
 
@@ -97,12 +102,17 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 		old, writable := l.row.Terms, link.Writable(l.row)
 		if l.row.Terms = link.Merge(l.row.Terms, k.Merge); writable != link.Writable(l.row) {
 			c.scanLinked(l)
+			c.dropAllIncomplete(l)
 		}
 		c.recordTerms(e, l.row.Scope.Name, old, l.row.Terms)
 	case *messages.ChangeLink_Dial:
 		l.row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
+		tooOld := l.row.Report.Peer != nil && !c.sendsReleases(l)
 		noteReport(l.row.Report, k.Report, e.cmd.ProposedUnixMs)
+		if tooOld && c.sendsReleases(l) && c.nextLinkedRecord(l.row.Scope, "") != "" {
+			c.requestWalk(l) // earlier walks have left out the records
+		}
 		c.forgetWithdrawn(l, k.Report.GetPeer())
 		if link.Verifies(k.Report.GetWalk(), c.cluster.ClusterId, c.linkOrigin()) {
 			l.row.VerifiedOrigin = c.linkOrigin()
@@ -190,6 +200,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 
 // removeLink removes a link's row. Its files stay, and Expire removes its other rows.
 func (c *Catalog) removeLink(l *linkEnd) {
+	c.dropAllIncomplete(l)
 	l.gone = true
 	c.remove(l.key())
 	c.links = slices.DeleteFunc(c.links, func(other *linkEnd) bool { return other == l })

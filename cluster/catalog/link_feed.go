@@ -3,6 +3,7 @@ package catalog
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
@@ -27,9 +28,12 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 	}
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.cmd, file)
+	unit := c.beforeReleaseChange(e.cmd.GetChangeRelease())
 	for _, path := range paths {
 		switch l := c.linkOver(tenant, path); {
 		case l == nil:
+		case link.Writable(l.row) && unit.carries(path):
+			unit.replaced = append(unit.replaced, c.linkEntry(l, path).Stamp)
 		case link.Writable(l.row):
 			before = append(before, c.linkEntry(l, path))
 		case l.row.Terms.Role.Switching:
@@ -39,6 +43,9 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 		}
 	}
 	res := c.dispatch(e)
+	if unit != nil && res.GetCode() == "" {
+		c.noteReleaseChange(e, unit, res)
+	}
 	for _, old := range before {
 		if row := c.fileAt(fileKey(tenant, old.Path)); row.GetVersion() != old.Row.GetVersion() ||
 			!proto.Equal(row, old.Row) {
@@ -112,30 +119,49 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
 	}
 	c.stampPath(e, l, old.Path, row, stamp)
-	l.row.Changes++
-	p := &messages.LinkPending{
-		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: row.GetSizeBytes(), Change: l.row.Changes,
-		FirstChange: l.row.Changes,
-	}
+	p := c.newPending(e, l, row.GetSizeBytes())
 	unsent := []*messages.LinkPending{c.dequeue(l, old.Path)}
-	if move := e.cmd.GetMoveFile(); row == nil {
+	if from := movedFrom(e.cmd, old.Path); row == nil {
 		p.Queue = messages.LinkQueue_LINK_DELETED
-		if move == nil && link.Overtaken(unsent[0], e.cmd.ProposedUnixMs) {
+		if from == "" && link.Overtaken(unsent[0], e.cmd.ProposedUnixMs) {
 			l.row.DeletionsAfter = p.Change // deletions that waited for this file now wait for its successors
 		}
-	} else if move != nil {
-		source := c.pendingAt(l, move.From)
-		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), move.From), append(unsent, source)
+	} else if from != "" {
+		source := c.pendingAt(l, from)
+		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), from), append(unsent, source)
 	} else if c.since(6) && link.KeepsQueue(unsent[0]) {
 		p.Queue = unsent[0].Queue
 	}
+	c.enqueueAfter(l, old.Path, p, unsent)
+}
+
+// movedFrom returns the path from which a command moves a file to or from a path, or "" if it is no move.
+func movedFrom(cmd *messages.Command, path string) string {
+	if move := cmd.GetMoveDirectory(); move != nil && strings.HasPrefix(path, move.To) {
+		return move.From + path[len(move.To):]
+	} else if move != nil {
+		return path
+	}
+	return cmd.GetMoveFile().GetFrom()
+}
+
+// newPending returns the pending row of a change that is made now.
+func (c *Catalog) newPending(e entry, l *linkEnd, bytes uint64) *messages.LinkPending {
+	l.row.Changes++
+	return &messages.LinkPending{
+		SinceUnixMs: max(e.cmd.ProposedUnixMs, 1), Bytes: bytes, Change: l.row.Changes, FirstChange: l.row.Changes,
+	}
+}
+
+// enqueueAfter queues a change with the age of the oldest unsent one that it replaces. These may be nil.
+func (c *Catalog) enqueueAfter(l *linkEnd, path string, p *messages.LinkPending, unsent []*messages.LinkPending) {
 	for _, earlier := range unsent { // or a file that changes all the time would hide its lag
 		if earlier != nil {
 			p.SinceUnixMs, p.FirstChange =
 				min(p.SinceUnixMs, earlier.SinceUnixMs), min(p.FirstChange, earlier.FirstChange)
 		}
 	}
-	c.enqueue(l, old.Path, p)
+	c.enqueue(l, path, p)
 }
 
 // stampPath gives a new local stamp to the file of a path, or to its deletion if row is nil.
@@ -166,7 +192,11 @@ func (c *Catalog) noteStamp(l *linkEnd, path string, stamp *messages.LinkStamp, 
 func (c *Catalog) linkEntry(l *linkEnd, path string) *messages.LinkEntry {
 	row := c.fileAt(fileKey(l.row.Scope.Tenant, path))
 	if row == nil {
-		return &messages.LinkEntry{Path: path, Stamp: c.fileAt(l.tombstoneKey(path)).GetLinkStamp()}
+		stamp := c.fileAt(l.tombstoneKey(path)).GetLinkStamp()
+		if floor, _ := c.floorOver(l, path); link.Compare(floor, stamp) > 0 {
+			stamp = floor
+		}
+		return &messages.LinkEntry{Path: path, Stamp: stamp}
 	}
 	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.unreadable(row)}
 	if row.LinkStamp.GetLink() == l.row.Scope.Id {
@@ -181,109 +211,4 @@ func (c *Catalog) unreadable(row *messages.FileRow) bool {
 		v := c.volumes[e.Volume]
 		return v != nil && (ExtentState(v.row, e) == ExtentLost || compaction.Damaged(v.row))
 	})
-}
-
-func (c *Catalog) pendingAt(l *linkEnd, path string) *messages.LinkPending {
-	key := l.pendingKey(path)
-	value, ok := c.ix.Get(key)
-	if !ok {
-		return nil
-	}
-	p := &messages.LinkPending{}
-	c.decode(key, value, p)
-	return p
-}
-
-func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
-	c.setRow(l.pendingKey(path), p)
-	c.set(l.queueKey(p), path)
-	l.row.Queues[p.Queue].Files++
-	l.row.Queues[p.Queue].Bytes += p.Bytes
-	if l.misdated(p) {
-		l.row.MisdatedFiles++
-	} else if c.since(6) {
-		l.row.LatestUnixMs = max(l.row.LatestUnixMs, p.SinceUnixMs)
-	}
-	c.touch(l)
-}
-
-// dequeue removes and returns the pending row of a path, or nil.
-func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
-	p := c.pendingAt(l, path)
-	if p != nil {
-		c.remove(l.pendingKey(path))
-		c.remove(l.queueKey(p))
-		c.schedule(fileKey(l.row.Scope.Tenant, path))
-		l.row.Queues[p.Queue].Files--
-		l.row.Queues[p.Queue].Bytes -= p.Bytes
-		if l.misdated(p) {
-			l.row.MisdatedFiles--
-		}
-		c.touch(l)
-	}
-	return p
-}
-
-// enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
-// which it was modified, in an epoch before the first, so every change since then wins against it.
-//
-// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
-// a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
-func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
-	if refused := c.checkEntries(l, found); refused != nil {
-		return refused
-	}
-	for _, f := range found {
-		state := c.linkEntry(l, f.Path)
-		if state.Row == nil && state.Stamp == nil {
-			continue
-		}
-		if state.Stamp == nil {
-			stamp := &messages.LinkStamp{
-				Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin(),
-			}
-			c.stampPath(e, l, f.Path, state.Row, stamp)
-		}
-		since := max(f.Pending.GetSinceUnixMs(), 0)
-		p := c.dequeue(l, f.Path)
-		if p == nil {
-			p = &messages.LinkPending{
-				Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: state.Row.GetSizeBytes(),
-			}
-		}
-		l.row.Changes++
-		p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.row.Changes
-		c.enqueue(l, f.Path, p)
-	}
-	return &messages.CommandResult{Version: e.index}
-}
-
-// applyAcks removes the paths that were sent from their queues, unless they have changed since they were read. It moves
-// the others to the queue that their ack names.
-func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messages.CommandResult {
-	for i, ack := range acks.GetAcks() {
-		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
-			!validText(ack.GetReason(), link.MaxReasonBytes) {
-			return badField("acks")
-		}
-	}
-	for _, ack := range acks.GetAcks() {
-		p := c.dequeue(l, ack.GetPath())
-		switch {
-		case p == nil, ack.Sent && p.Change == ack.Change:
-			continue
-		case ack.Sent:
-			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
-				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
-			}
-			if c.since(6) && link.ForLargeFiles(p.Queue) { // its new version may be small
-				p.Queue = messages.LinkQueue_LINK_FRESH
-			}
-			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
-		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
-			p.Queue, p.Reason = ack.Queue, ack.Reason
-		}
-		c.enqueue(l, ack.Path, p)
-	}
-	return &messages.CommandResult{Version: e.index}
 }

@@ -6,6 +6,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -13,6 +16,8 @@ import (
 // lacks when the other one is lost.
 
 func (l *linkEnd) missingKey(path string) string { return l.root() + "w" + path }
+
+func (l *linkEnd) incompleteKey(stored string) string { return l.root() + "x" + stored }
 
 // missingAt returns the offered entry that a path waits for, or nil.
 func (c *Catalog) missingAt(l *linkEnd, path string) *messages.LinkEntry {
@@ -25,16 +30,26 @@ func (c *Catalog) missingAt(l *linkEnd, path string) *messages.LinkEntry {
 
 // noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
 func (c *Catalog) noteMissing(l *linkEnd, in *messages.LinkEntry) {
-	old := c.missingAt(l, in.Path)
-	if !c.since(8) || old == nil && l.row.Missing >= link.MaxMissing || link.Compare(in.Stamp, old.GetStamp()) < 0 {
+	old, most, row := c.missingAt(l, in.Path), uint64(link.MaxMissing), &messages.FileRow{}
+	row.SizeBytes = contentBytes(in.Path, in.Row)
+	if model.InReleasesDir(in.Path) { // it cannot arrive unless it is recorded
+		most, row.Meta = most+model.MaxReleases, in.Row.Meta
+	}
+	if !c.since(upgrade.Releases) || old == nil && l.row.Missing >= most || link.Compare(in.Stamp, old.GetStamp()) < 0 {
 		return
+	}
+	if stored := filesDirOf(in.Path, row); stored != "" {
+		if old != nil && filesDirOf(in.Path, old.Row) != stored {
+			c.endIncomplete(l, filesDirOf(in.Path, old.Row))
+		}
+		c.set(l.incompleteKey(stored), in.Path)
 	}
 	if old == nil {
 		l.row.Missing++
 		c.touch(l)
 	}
 	c.setRow(l.missingKey(in.Path), &messages.LinkEntry{
-		Row:     &messages.FileRow{SizeBytes: in.Row.SizeBytes},
+		Row:     row,
 		Stamp:   &messages.LinkStamp{Epoch: in.Stamp.Epoch, TimeUs: in.Stamp.TimeUs, Origin: in.Stamp.Origin},
 		Pending: &messages.LinkPending{Change: in.Pending.GetChange()},
 	})
@@ -49,7 +64,48 @@ func (c *Catalog) forgetMissing(l *linkEnd, path string, done func(*messages.Lin
 		c.remove(l.missingKey(path))
 		l.row.Missing--
 		c.touch(l)
+		if stored := filesDirOf(path, in.Row); stored != "" {
+			c.endIncomplete(l, stored)
+		}
 	}
+}
+
+// filesDirOf returns the stored directory of the files of a release, or "" if the path is not that of its record.
+func filesDirOf(path string, record *messages.FileRow) string {
+	place, ok := release.Parse(path)
+	if !ok {
+		return ""
+	}
+	return release.FilesDir(place.Directory, release.FromRecord(place.Directory, record).GetId())
+}
+
+// endIncomplete stops accepting the files of a release.
+func (c *Catalog) endIncomplete(l *linkEnd, stored string) {
+	c.remove(l.incompleteKey(stored))
+	c.dropIncomplete(l, stored)
+}
+
+// dropIncomplete removes the files that have arrived of a release, unless it is complete.
+func (c *Catalog) dropIncomplete(l *linkEnd, stored string) {
+	place, _ := release.Parse(stored)
+	if tenant := l.row.Scope.Tenant; !c.exists(fileKey(tenant, release.IDPath(place.Directory, place.Key))) {
+		for _, path := range c.keysBelow(fileKey(tenant, stored)) {
+			c.dropRecord(tenant, stored+path)
+		}
+	}
+}
+
+// dropAllIncomplete removes the files of all incomplete releases. Their records stay missing.
+func (c *Catalog) dropAllIncomplete(l *linkEnd) {
+	for _, stored := range c.keysBelow(l.incompleteKey("")) {
+		c.dropIncomplete(l, stored)
+	}
+}
+
+// arrivesOverLink reports whether a link waits for the files of a release.
+func (c *Catalog) arrivesOverLink(tenant, dir, id string) bool {
+	l := c.linkOver(tenant, dir)
+	return l != nil && c.exists(l.incompleteKey(release.FilesDir(dir, id)))
 }
 
 // arrived ends the wait of a path that has the change with this stamp.

@@ -10,6 +10,8 @@ import (
 
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -21,7 +23,7 @@ const maxCountedConflicts = 10_000
 func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
 	site := &messages.LinkSite{
 		Cluster: c.cluster.GetClusterId(), Generation: c.cluster.GetGeneration(), Origin: c.linkOrigin(),
-		NowUnixMs: now, SentUntilUnixMs: now,
+		NowUnixMs: now, SentUntilUnixMs: now, Releases: c.since(upgrade.Releases),
 	}
 	page := &messages.LinkPage{Site: site}
 	if q.GetOf() == messages.LinkQuery_NAMES {
@@ -56,6 +58,8 @@ func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int
 		c.readQueue(l, q, page)
 	case messages.LinkQuery_MISSING:
 		c.readMissing(l, q, page)
+	case messages.LinkQuery_RELEASE:
+		return page, c.readReleaseFiles(l, q, page)
 	case messages.LinkQuery_FILES:
 		c.readLinkedFiles(l, q, page)
 	case messages.LinkQuery_PATHS, messages.LinkQuery_CONTENT:
@@ -86,6 +90,9 @@ func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.Li
 		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
 		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.row.DeletionsAfter) > writing {
 			return
+		}
+		if model.InReleasesDir(path) && !c.sendsReleases(l) && !q.ForOperator {
+			continue
 		}
 		if from := state.Pending.MovedFrom; from != "" {
 			state.MovedStamp = c.fileAt(l.tombstoneKey(from)).GetLinkStamp()
@@ -118,7 +125,7 @@ func (c *Catalog) readLinkedPaths(l *linkEnd, q *messages.LinkQuery, page *messa
 		}
 		state := c.linkEntry(l, path)
 		if q.Of == messages.LinkQuery_PATHS {
-			brief(state).Pending = c.pendingAt(l, path)
+			brief(state).Pending = c.pendingAt(l, cmp.Or(c.carrierOf(l, state), path))
 		}
 		page.Entries = append(page.Entries, state)
 	}
@@ -139,6 +146,9 @@ func (c *Catalog) readLinkedFiles(l *linkEnd, q *messages.LinkQuery, page *messa
 	var digest multiset
 	for after, size := q.After, 0; ; {
 		path := c.nextLinkedFile(l.row.Scope, after+"\x00")
+		if record := c.nextLinkedRecord(l.row.Scope, after+"\x00"); record != "" && c.sendsReleases(l) {
+			path = min(cmp.Or(path, record), record)
+		}
 		if path == "" || q.Through != "" && path > q.Through {
 			break
 		}
@@ -167,6 +177,9 @@ func (c *Catalog) nextLinkedFile(scope *messages.LinkScope, from string) string 
 			}
 			path := key[len(fileKey(scope.Tenant, "")):]
 			dir := link.Excluded(path)
+			if before, _, _ := strings.Cut(path, "/"+model.StagingSegment+"/"); dir == "" && c.inStaging(path) {
+				dir = before + "/" + model.StagingSegment + "/"
+			}
 			if dir == "" {
 				return path
 			}

@@ -8,11 +8,16 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // receiveFile applies a write that brings a change of the other cluster. An outdated one succeeds and changes nothing.
 func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.CommandResult {
+	if model.InReleasesDir(file.Path) && c.since(upgrade.Releases) {
+		return c.receiveReleaseFile(e, file)
+	}
 	l := c.linkOver(file.Tenant, file.Path)
 	if l == nil || !link.ValidStamp(file.LinkStamp, l.row.Scope.Id) {
 		return refuse("no_link")
@@ -59,14 +64,19 @@ func (c *Catalog) checkRoom(
 // back to the cluster that it came from.
 func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEntry, manifest uint64) {
 	if link.Conflicts(incoming, local) {
-		tenant, path := l.row.Scope.Tenant, link.ConflictPath(l.row.Scope.Name, local.Path, e.index)
-		c.renew(local.Row, e.index)
-		c.share(local.Row, manifest)
-		c.addVersion(e, tenant, path, c.fileAt(fileKey(tenant, path)), local.Row)
+		c.keepConflict(e, l, local.Path, local.Row, manifest)
 	}
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
 	c.dequeue(l, local.Path)
 	c.dropFiles(l, c.arriving(l, local.Path))
+}
+
+// keepConflict stores the file that has lost a conflict at a path.
+func (c *Catalog) keepConflict(e entry, l *linkEnd, path string, row *messages.FileRow, manifest uint64) {
+	tenant, kept := l.row.Scope.Tenant, link.ConflictPath(l.row.Scope.Name, path, e.index)
+	c.renew(row, e.index)
+	c.share(row, manifest)
+	c.addVersion(e, tenant, kept, c.fileAt(fileKey(tenant, kept)), row)
 }
 
 // checkEntries refuses entries whose paths are outside of a link, or repeat.
@@ -74,8 +84,12 @@ func (c *Catalog) checkEntries(l *linkEnd, entries []*messages.LinkEntry) *messa
 	scope, seen := l.row.Scope, make(map[string]bool, len(entries))
 	for i, in := range entries {
 		path := in.GetPath()
-		if i >= link.MaxEntries || seen[path] || c.checkName(scope.Tenant, path) != nil ||
-			!link.Covers(scope, scope.Tenant, path) {
+		valid := c.checkName(scope.Tenant, path) == nil
+		if place, ok := release.Parse(path); ok {
+			valid = c.since(upgrade.Releases) && (place.Kind == release.KindName && validRecord(in, place) ||
+				place.Kind == release.KindFile && in.Row != nil)
+		}
+		if i >= link.MaxEntries || seen[path] || !valid || !link.Covers(scope, scope.Tenant, path) {
 			return badField("entries")
 		}
 		seen[path] = true
@@ -89,21 +103,34 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		return refused
 	}
 	for _, in := range entries {
-		if !link.ValidStamp(in.Stamp, l.row.Scope.Id) ||
-			in.Row != nil && c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
+		if place, _ := release.Parse(in.Path); !link.ValidStamp(in.Stamp, l.row.Scope.Id) ||
+			in.Row != nil && place.Kind != release.KindName &&
+				c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
 			return badField("entries")
 		}
 	}
 	res := &messages.CommandResult{Version: e.index, Verdicts: make([]byte, len(entries))}
 	moved := make([]*messages.LinkEntry, len(entries)) // read first: other entries may replace or delete them
 	for i, in := range entries {
-		if from := in.Pending.GetMovedFrom(); link.Covers(l.row.Scope, l.row.Scope.Tenant, from) {
+		if from := in.Pending.GetMovedFrom(); c.linkOver(l.row.Scope.Tenant, from) == l {
 			moved[i] = c.linkEntry(l, from)
 		}
 	}
 	for i, in := range entries {
-		verdict := c.applyOffered(e, l, in, moved[i], i)
-		if res.Verdicts[i] = byte(verdict); verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil {
+		place, _ := release.Parse(in.Path)
+		verdict := messages.LinkVerdict_LINK_DONE
+		switch {
+		case place.Kind == release.KindFile:
+			verdict = c.applyOfferedReleaseFile(e, l, in)
+		case place.Kind == release.KindName && in.Row == nil:
+			verdict = c.receiveDeletedRelease(e, l, in)
+		case place.Kind == release.KindName:
+			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
+		case !c.inStaging(in.Path): // which only a cluster of an older version offers
+			verdict = c.applyOffered(e, l, in, moved[i], i)
+		}
+		res.Verdicts[i] = byte(verdict)
+		if verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil && place.Kind != release.KindFile {
 			c.noteMissing(l, in)
 		}
 	}

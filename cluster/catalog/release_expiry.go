@@ -44,7 +44,7 @@ func (c *Catalog) surplusRelease(tenant, dir string) *messages.Release {
 	if l := c.linkOver(tenant, dir); limit == 0 || l != nil && !link.Writable(l.row) { // the source decides
 		return nil
 	}
-	return release.Surplus(c.Releases(tenant, dir), limit)
+	return release.Surplus(c.spareOldestUnsent(tenant, dir, c.Releases(tenant, dir)), limit)
 }
 
 // expireRelease acts on a row in the store of a directory whose deadline has come. It returns about how many rows it

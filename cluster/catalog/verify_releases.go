@@ -14,7 +14,7 @@ func (a *audit) releaseRow(key, tenant, path string, row *messages.FileRow) {
 	r := release.FromRecord(dir, row)
 	switch place.Kind {
 	case release.KindFile:
-		if !c.exists(fileKey(tenant, release.IDPath(dir, place.Key))) {
+		if !c.exists(fileKey(tenant, release.IDPath(dir, place.Key))) && !c.arrivesOverLink(tenant, dir, place.Key) {
 			a.problem("file %q belongs to no release", key)
 		}
 	case release.KindName:

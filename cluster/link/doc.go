@@ -2,5 +2,5 @@
 // which of two changes wins, which cluster takes writes, and what operators are told.
 //
 // cluster/catalog applies them to rows, and actors/links moves the files. Read first: stamp.go, terms.go. It imports
-// cluster/lock, cluster/model and messages.
+// cluster/lock, cluster/model, cluster/release and messages.
 package link

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -42,8 +43,11 @@ func Excluded(path string) string {
 	return ""
 }
 
-// Covers reports whether a link replicates a path.
+// Covers reports whether a link replicates a path. The records and files of releases count as their directory.
 func Covers(scope *messages.LinkScope, tenant, path string) bool {
+	if place, _ := release.Parse(path); place.Kind == release.KindName || place.Kind == release.KindFile {
+		path = place.Directory
+	}
 	return tenant == scope.Tenant && Excluded(path) == "" &&
 		slices.ContainsFunc(scope.Prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }

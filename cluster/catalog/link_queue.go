@@ -1,0 +1,123 @@
+package catalog
+
+import (
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func (c *Catalog) pendingAt(l *linkEnd, path string) *messages.LinkPending {
+	key := l.pendingKey(path)
+	value, ok := c.ix.Get(key)
+	if !ok {
+		return nil
+	}
+	p := &messages.LinkPending{}
+	c.decode(key, value, p)
+	return p
+}
+
+func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
+	if model.InReleasesDir(path) && !c.sendsReleases(l) {
+		p.Queue, p.Reason = messages.LinkQueue_LINK_HELD, link.PeerTooOld
+	}
+	c.setRow(l.pendingKey(path), p)
+	c.scheduleRetention(l, path)
+	c.set(l.queueKey(p), path)
+	l.row.Queues[p.Queue].Files++
+	l.row.Queues[p.Queue].Bytes += p.Bytes
+	if l.misdated(p) {
+		l.row.MisdatedFiles++
+	} else if c.since(6) {
+		l.row.LatestUnixMs = max(l.row.LatestUnixMs, p.SinceUnixMs)
+	}
+	c.touch(l)
+}
+
+// dequeue removes and returns the pending row of a path, or nil.
+func (c *Catalog) dequeue(l *linkEnd, path string) *messages.LinkPending {
+	p := c.pendingAt(l, path)
+	if p != nil {
+		c.remove(l.pendingKey(path))
+		c.remove(l.queueKey(p))
+		c.schedule(fileKey(l.row.Scope.Tenant, path))
+		c.scheduleRetention(l, path)
+		l.row.Queues[p.Queue].Files--
+		l.row.Queues[p.Queue].Bytes -= p.Bytes
+		if l.misdated(p) {
+			l.row.MisdatedFiles--
+		}
+		c.touch(l)
+	}
+	return p
+}
+
+// enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
+// which it was modified, in an epoch before the first, so every change since then wins against it.
+//
+// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
+// a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
+func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry) *messages.CommandResult {
+	if refused := c.checkEntries(l, found); refused != nil {
+		return refused
+	}
+	for _, f := range found {
+		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
+			continue // it travels with its record
+		}
+		state := c.foundState(e, l, f.Path)
+		if state.Row == nil && state.Stamp == nil || c.inStaging(f.Path) {
+			continue
+		}
+		if state.Stamp == nil {
+			stamp := &messages.LinkStamp{
+				Link: l.row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin(),
+			}
+			c.stampPath(e, l, state.Path, state.Row, stamp)
+		}
+		c.enqueueCopy(l, state.Path, state.Row, max(f.Pending.GetSinceUnixMs(), 0))
+	}
+	return &messages.CommandResult{Version: e.index}
+}
+
+// enqueueCopy queues a stamped path for a walk. row is its file, or nil.
+func (c *Catalog) enqueueCopy(l *linkEnd, path string, row *messages.FileRow, since int64) {
+	p := c.dequeue(l, path)
+	if p == nil {
+		p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: contentBytes(path, row)}
+	}
+	l.row.Changes++
+	p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.row.Changes
+	c.enqueue(l, path, p)
+}
+
+// applyAcks removes the paths that were sent from their queues, unless they have changed since they were read. It moves
+// the others to the queue that their ack names.
+func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messages.CommandResult {
+	for i, ack := range acks.GetAcks() {
+		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
+			!validText(ack.GetReason(), link.MaxReasonBytes) {
+			return badField("acks")
+		}
+	}
+	for _, ack := range acks.GetAcks() {
+		p := c.dequeue(l, ack.GetPath())
+		switch {
+		case p == nil, ack.Sent && p.Change == ack.Change:
+			continue
+		case ack.Sent:
+			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
+				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
+			}
+			if c.since(6) && link.ForLargeFiles(p.Queue) { // its new version may be small
+				p.Queue = messages.LinkQueue_LINK_FRESH
+			}
+			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
+		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
+			p.Queue, p.Reason = ack.Queue, ack.Reason
+		}
+		c.enqueue(l, ack.Path, p)
+	}
+	return &messages.CommandResult{Version: e.index}
+}

@@ -1,0 +1,150 @@
+package catalog
+
+import (
+	"math"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+// sendsReleases reports whether both clusters of a link are known to have releases.
+func (c *Catalog) sendsReleases(l *linkEnd) bool {
+	return c.since(upgrade.Releases) && l.row.Report.GetPeer().GetReleases()
+}
+
+// carrierOf returns the record of the current release if a path's state travels with it, or "".
+func (c *Catalog) carrierOf(l *linkEnd, state *messages.LinkEntry) string {
+	if !state.Stamp.GetPublished() {
+		return ""
+	}
+	floor, dir := c.floorOver(l, state.Path)
+	name := c.currentName(l.row.Scope.Tenant, dir)
+	if link.Compare(floor, state.Stamp) != 0 || name == "" {
+		return ""
+	}
+	return release.NamePath(dir, name)
+}
+
+// foundState returns the state to queue for a path on which a walk found a difference: that of the path itself, or of
+// the release that carries it.
+func (c *Catalog) foundState(e entry, l *linkEnd, path string) *messages.LinkEntry {
+	if !c.since(upgrade.Releases) {
+		return c.linkEntry(l, path)
+	}
+	dirs := parentsOf(path)
+	place, isRecord := release.Parse(path)
+	if isRecord {
+		dirs = []string{place.Directory}
+	}
+	for _, dir := range dirs {
+		c.stampCurrentRelease(e, l, dir)
+	}
+	state := c.linkEntry(l, path)
+	switch carrier := c.carrierOf(l, state); {
+	case carrier != "":
+		return c.linkEntry(l, carrier)
+	case state.Stamp.GetPublished(): // its release is gone
+		state.Stamp = link.Plain(state.Stamp)
+		c.stampPath(e, l, path, state.Row, state.Stamp)
+	case isRecord && state.Row != nil && state.Stamp == nil:
+		c.stampReleaseFiles(l, release.FromRecord(place.Directory, state.Row))
+	}
+	return state
+}
+
+// stampCurrentRelease gives stamps to a directory whose current release is older than the link, if it is one. The paths
+// that have changed since the activation get a greater stamp, and are queued as plain changes.
+func (c *Catalog) stampCurrentRelease(e entry, l *linkEnd, dir string) {
+	tenant := l.row.Scope.Tenant
+	r := c.findRelease(tenant, dir, model.LatestRelease)
+	if r == nil || c.linkOver(tenant, dir) != l || c.exists(l.floorKey(dir)) {
+		return
+	}
+	activation := &messages.LinkStamp{
+		Link: l.row.Scope.Id, Origin: c.linkOrigin(), Published: true,
+		TimeUs: link.Micros(c.fileAt(fileKey(tenant, release.CurrentPath(dir))).ModifiedUnixMs),
+	}
+	var same []*messages.ListedFile
+	var changed []string
+	for _, f := range c.stampReleaseFiles(l, r) {
+		switch state := c.linkEntry(l, dir+f.Path); {
+		case state.Stamp != nil:
+		case state.Row == nil:
+			changed = append(changed, state.Path)
+		case sameFile(state.Row, f.Row):
+			same = append(same, f)
+		}
+	}
+	c.stampDirectory(l, dir, same, activation)
+	plain, _ := c.contentOf(tenant, dir, math.MaxInt)
+	for _, f := range plain.files {
+		if f.Row.LinkStamp.GetLink() != l.row.Scope.Id {
+			changed = append(changed, dir+f.Path)
+		}
+	}
+	for _, path := range changed {
+		later := link.Plain(activation)
+		later.TimeUs++
+		row := c.fileAt(fileKey(tenant, path))
+		c.stampPath(e, l, path, row, later)
+		c.enqueueCopy(l, path, row, 0)
+	}
+	record := c.linkEntry(l, release.NamePath(dir, r.Name))
+	stamp := link.Plain(activation)
+	if record.Stamp != nil {
+		stamp = link.Next(l.row, record.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
+	}
+	stamp.Activation = activation
+	c.stampPath(e, l, record.Path, record.Row, stamp)
+	c.enqueueCopy(l, record.Path, record.Row, 0)
+}
+
+// nextLinkedRecord returns the first path of a release's record in a scope that is at least from, or "".
+func (c *Catalog) nextLinkedRecord(scope *messages.LinkScope, from string) string {
+	for _, dir := range scope.Prefixes {
+		for prefix := release.Below(dir); from < pastDirectory(prefix); {
+			key, _ := c.seek(fileKey(scope.Tenant, max(from, prefix)))
+			if !strings.HasPrefix(key, fileKey(scope.Tenant, prefix)) {
+				break
+			}
+			path := key[len(fileKey(scope.Tenant, "")):]
+			place, _ := release.Parse(path)
+			if place.Kind == release.KindName && link.Covers(scope, scope.Tenant, path) {
+				return path
+			}
+			from = max(path+"\x00", release.NamePath(place.Directory, "")) // the records come last in a store
+		}
+	}
+	return ""
+}
+
+// readReleaseFiles fills a page with the files of the release whose record a query names. It has none if that is gone.
+func (c *Catalog) readReleaseFiles(l *linkEnd, q *messages.LinkQuery, page *messages.LinkPage) error {
+	scope := l.row.Scope
+	place, _ := release.Parse(strings.Join(q.Paths, ""))
+	if len(q.Paths) != 1 || place.Kind != release.KindName || !link.Covers(scope, scope.Tenant, q.Paths[0]) {
+		return badField("paths").Err("link")
+	}
+	r := release.FromRecord(place.Directory, c.fileAt(fileKey(scope.Tenant, q.Paths[0])))
+	if r == nil {
+		return nil
+	}
+	files, _, next := c.List(scope.Tenant, release.FilesDir(r.Directory, r.Id), "", q.After, model.MaxListLimit)
+	size := 0
+	for i, f := range files {
+		if size >= link.MaxPageBytes {
+			next = files[i-1].Path
+			break
+		}
+		state := link.Portable(c.linkEntry(l, f.Path))
+		page.Entries, size = append(page.Entries, state), size+proto.Size(state)
+	}
+	page.Next = next
+	return nil
+}

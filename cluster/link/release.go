@@ -1,0 +1,49 @@
+package link
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
+)
+
+// PeerTooOld is the reason for which a release is held until the other cluster has releases.
+const PeerTooOld = "the other cluster has not reported cluster version 8, which releases need; upgrade all its nodes"
+
+// Activation returns the stamp of a local activation. It is greater than all stamps that it replaces, which may be nil.
+func Activation(row *messages.LinkRow, replaced []*messages.LinkStamp, origin uint64, unixMs int64) *messages.LinkStamp {
+	stamp := Next(row, slices.MaxFunc(replaced, Compare), origin, unixMs)
+	stamp.Published, stamp.Seen = true, slices.Clone(stamp.Seen)
+	for _, old := range replaced {
+		i := slices.IndexFunc(stamp.Seen, func(s *messages.LinkStamp_Seen) bool { return s.Origin == old.GetOrigin() })
+		switch {
+		case old.GetOrigin() == 0 || Knew(stamp, old):
+		case i >= 0:
+			stamp.Seen[i] = &messages.LinkStamp_Seen{Origin: old.Origin, TimeUs: old.TimeUs}
+		case len(stamp.Seen) < maxSeen:
+			stamp.Seen = append(stamp.Seen, &messages.LinkStamp_Seen{Origin: old.Origin, TimeUs: old.TimeUs})
+		}
+	}
+	return stamp
+}
+
+// Plain returns a copy of a stamp for a change that is sent on its own.
+func Plain(s *messages.LinkStamp) *messages.LinkStamp {
+	s = proto.CloneOf(s)
+	s.Published = false
+	return s
+}
+
+// MayHaveMissed reports whether an activation may have been made without knowledge of a local change, which may be nil.
+// An activation has one stamp for many paths, and paths arrive in any order. So Knew is proof only while all changes
+// come from one cluster.
+func MayHaveMissed(row *messages.LinkRow, activation, local *messages.LinkStamp) bool {
+	concurrent := row.Scope.TwoWay || row.Terms.Role.Promoted && local.GetEpoch() != activation.Epoch
+	return !Knew(activation, local) || concurrent && activation.Origin != local.Origin
+}
+
+// ReleaseFileStamp returns the stamp of a file of a release. The file never changes, so only its content counts.
+func ReleaseFileStamp(link, content uint64) *messages.LinkStamp {
+	return &messages.LinkStamp{Link: link, TimeUs: 1, Content: content}
+}
