@@ -23,7 +23,7 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 	if model.CheckStoredPath(path) != nil || len(path) > model.MaxPathBytes && !c.since(model.LongPathsSince) {
 		return refuse("bad_path")
 	}
-	if isReleaseRow(path) && c.since(upgrade.Releases) {
+	if model.IsReleaseRow(path) && c.since(upgrade.Releases) {
 		return refuse("release_row")
 	}
 	return nil
@@ -35,7 +35,7 @@ func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messa
 	if file.GetLinkStamp() != nil && c.since(upgrade.Releases) && model.CheckStoredPath(path) == nil {
 		path = release.UserPath(path) // receiveReleaseFile decides
 	}
-	if refused := c.checkName(file.GetTenant(), path); refused != nil {
+	if refused := c.checkName(file.GetTenant(), path); refused != nil && !c.refills(e, file) {
 		return refused
 	}
 	if file.SizeBytes > model.MaxContentBytes {

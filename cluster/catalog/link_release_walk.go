@@ -52,7 +52,7 @@ func (c *Catalog) foundState(e entry, l *linkEnd, path string) *messages.LinkEnt
 	case state.Stamp.GetPublished(): // its release is gone
 		state.Stamp = link.Plain(state.Stamp)
 		c.stampPath(e, l, path, state.Row, state.Stamp)
-	case isRecord && state.Row != nil && state.Stamp == nil:
+	case isRecord && state.Row != nil:
 		c.stampReleaseFiles(l, release.FromRecord(place.Directory, state.Row))
 	}
 	return state
@@ -142,8 +142,9 @@ func (c *Catalog) readReleaseFiles(l *linkEnd, q *messages.LinkQuery, page *mess
 			next = files[i-1].Path
 			break
 		}
-		state := link.Portable(c.linkEntry(l, f.Path))
-		page.Entries, size = append(page.Entries, state), size+proto.Size(state)
+		if state := link.Portable(c.linkEntry(l, f.Path)); state.Stamp != nil { // or the next walk stamps it
+			page.Entries, size = append(page.Entries, state), size+proto.Size(state)
+		}
 	}
 	page.Next = next
 	return nil
