@@ -171,7 +171,7 @@ func (n *siteNode) checkBytes(path string) {
 	}
 }
 
-// current returns the name of the site's current release, or "".
-func (s *site) current() string {
+// latest returns the name of the site's current release, or "".
+func (s *site) latest() string {
 	return s.master().catalog.Version(clientTenant, release.CurrentPath(modelDir), 0).GetMeta()[release.MetaName]
 }

@@ -18,11 +18,11 @@ func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
 		for _, name := range []string{"one", "two"} {
 			from.publish(name, hugeBytes)
 			w.inSync()
-			require.Equal(t, name, to.current())
+			require.Equal(t, name, to.latest())
 		}
 		from.must(func(n *siteNode) error { _, err := n.releases().Activate(n.ctx, modelDir, "one", nil); return err })
 		w.converge()
-		require.Equal(t, "one", to.current())
+		require.Equal(t, "one", to.latest())
 		require.Equal(t, largeBytes+2*(hugeBytes+2*smallBytes), w.wan.content)
 	})
 }
@@ -33,7 +33,7 @@ func TestLinkRelease_TheFirstCopyShowsNoMix(t *testing.T) {
 	w.a.publish("two", hugeBytes)
 	w.addLink()
 	w.converge()
-	require.Equal(t, "two", w.b.current())
+	require.Equal(t, "two", w.b.latest())
 }
 
 func TestLinkRelease_APromotedSiteHasTheOldReleaseAndNamesTheNewOne(t *testing.T) {
@@ -56,7 +56,7 @@ func TestLinkRelease_APromotedSiteHasTheOldReleaseAndNamesTheNewOne(t *testing.T
 	})
 	w.wan.cuts--
 	w.converge()
-	require.Equal(t, "two", w.b.current(), "the old source delivers what it had")
+	require.Equal(t, "two", w.b.latest(), "the old source delivers what it had")
 }
 
 func TestLinkRelease_TheTargetKeepsItsReleaseWhileTheNextIsHeld(t *testing.T) {
@@ -68,7 +68,7 @@ func TestLinkRelease_TheTargetKeepsItsReleaseWhileTheNextIsHeld(t *testing.T) {
 	w.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "one") })
 	w.a.reach(link.StateHeld)
 	w.world.Run(8 * time.Second)
-	require.Equal(t, "one", w.b.current())
+	require.Equal(t, "one", w.b.latest())
 	w.b.must(func(n *siteNode) error { return n.setQuota(0) })
 	w.converge()
 }
@@ -79,7 +79,8 @@ func TestLinkRelease_AFastSourceDoesNotStarveTheTarget(t *testing.T) {
 		_, err := n.Ask(n.ctx, n.Local(gatewayPath), &messages.EditVersions{
 			Header: &messages.Header{BudgetMs: 30_000},
 			Kind: &messages.EditVersions_Lifecycle{Lifecycle: &messages.SetLifecycle{
-				Tenant: clientTenant, Prefix: modelDir, Rules: []*messages.LifecycleRule{{Prefix: modelDir, KeepReleases: 3}},
+				Tenant: clientTenant, Prefix: modelDir,
+				Rules: []*messages.LifecycleRule{{Prefix: modelDir, KeepReleases: 3}},
 			}},
 		})
 		return err
@@ -88,12 +89,12 @@ func TestLinkRelease_AFastSourceDoesNotStarveTheTarget(t *testing.T) {
 	for i := range 60 {
 		w.a.publish(fmt.Sprint("step-", i), hugeBytes)
 		w.world.Run(400 * time.Millisecond)
-		seen[w.b.current()] = true
+		seen[w.b.latest()] = true
 		require.LessOrEqual(t, len(w.a.releaseFiles()), 4*6, "the source keeps too many releases")
 	}
 	require.Greater(t, len(seen), 3, "the target has shown only %v", seen)
 	w.converge()
-	require.Equal(t, "step-59", w.b.current())
+	require.Equal(t, "step-59", w.b.latest())
 }
 
 func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testing.T) {
@@ -104,6 +105,6 @@ func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testin
 	w.b.publish("later", largeBytes)
 	w.wan.cuts--
 	w.converge()
-	require.Equal(t, "later", w.a.current())
+	require.Equal(t, "later", w.a.latest())
 	require.Len(t, w.a.releaseState(), 3)
 }

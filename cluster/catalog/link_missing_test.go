@@ -57,7 +57,8 @@ func TestLink_MissingPathsAreLimited(t *testing.T) {
 	for page := range link.MaxMissing/link.MaxEntries + 1 {
 		var entries []*messages.LinkEntry
 		for i := range link.MaxEntries {
-			entries = append(entries, &messages.LinkEntry{Path: fmt.Sprint("/m/", page, "/", i), Row: in.Row, Stamp: in.Stamp})
+			path := fmt.Sprint("/m/", page, "/", i)
+			entries = append(entries, &messages.LinkEntry{Path: path, Row: in.Row, Stamp: in.Stamp})
 		}
 		b.mustDo(offer(entries...))
 	}

@@ -1,0 +1,157 @@
+package catalog_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// releaseRigs is linkedRigs for clusters that have reported their versions.
+func releaseRigs(t *testing.T, twoWay bool) (a, b *rig) {
+	a, b = linkedRigs(t, twoWay)
+	a.mustDo(report(b.fresh(0).Site))
+	b.mustDo(report(a.fresh(0).Site))
+	return a, b
+}
+
+func (r *rig) verdictOn(in *messages.LinkEntry) messages.LinkVerdict {
+	return messages.LinkVerdict(r.mustDo(offer(in)).Verdicts[0])
+}
+
+// sendFilesOf offers a record, and sends the files of its release.
+func sendFilesOf(record *messages.LinkEntry, from, to *rig) {
+	to.verdictOn(record)
+	query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.Path}}
+	page, err := from.c.ReadLink(linkRef, query, 0)
+	require.NoError(from.t, err)
+	for _, in := range page.Entries {
+		if to.verdictOn(in) == messages.LinkVerdict_LINK_SEND {
+			to.mustDo(to.incoming(in))
+		}
+	}
+}
+
+// shipReleases is ship for queues that have records.
+func shipReleases(from, to *rig) {
+	for _, queue := range []messages.LinkQueue{messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_DELETED} {
+		for _, in := range from.queued(queue, 0).Entries {
+			if in.Row != nil && model.InReleasesDir(in.Path) {
+				sendFilesOf(in, from, to)
+			}
+			deliver(&messages.LinkPage{Site: &messages.LinkSite{}, Entries: []*messages.LinkEntry{in}}, from, to)
+		}
+	}
+}
+
+func (r *rig) sizeOf(path string) uint64 { return r.c.Version("default", path, 0).GetSizeBytes() }
+
+func (r *rig) latest() string {
+	return r.c.Version("default", release.CurrentPath(llm), 0).GetMeta()[release.MetaName]
+}
+
+func TestLinkRelease_OnlyTheRecordIsQueuedAndItNeedsAllFiles(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.mustDo(a.put(llm+"unsent", 10))
+	a.published("one", 20)
+	queued := a.fresh(0).Entries
+	require.Len(t, queued, 1, "plain files are queued")
+	require.Equal(t, messages.LinkVerdict_LINK_INCOMPLETE, b.verdictOn(queued[0]))
+	sendFilesOf(queued[0], a, b)
+	assert.Zero(t, b.sizeOf(llm+"w"))
+	shipReleases(a, b)
+	assert.Equal(t, "one", b.latest())
+	assert.Empty(t, b.missing())
+	bytes, _ := b.used()
+	assert.EqualValues(t, 20, bytes, "the release and the directory share their charge")
+	b.refuses(model.CodeConflict, changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+}
+
+func TestLinkRelease_AWriteAfterAnActivationSurvivesIt(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.published("one", 20)
+	a.mustDo(dated(1, a.put(llm+"notes", 10)))
+	b.mustDo(b.incoming(a.fresh(0).Entries[0]))
+	shipReleases(a, b)
+	assert.EqualValues(t, 10, b.sizeOf(llm+"notes"), "the later write is lost")
+	assert.EqualValues(t, 20, b.sizeOf(llm+"w"))
+}
+
+func TestLinkRelease_AnEarlierWriteOfTheOtherSiteBecomesAConflict(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	b.mustDo(dated(1000, b.put(llm+"notes", 10)))
+	a.published("one", 20)
+	shipReleases(b, a)
+	shipReleases(a, b)
+	assert.Zero(t, a.sizeOf(llm+"notes")+b.sizeOf(llm+"notes"))
+	kept, _, _ := b.c.List("default", link.ConflictsDir("dr"), "", "", 10)
+	assert.Len(t, kept, 1, "the write is lost")
+}
+
+func TestLinkRelease_TheCurrentOneIsDeletedAfterItsSuccessorAndItsLeases(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	one := a.published("one", 20)
+	shipReleases(a, b)
+	b.mustDo(changeRelease(messages.ChangeRelease_LEASE, llm, "one", leaseOf(0, 600)))
+	a.published("two", 30)
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	page, err := a.c.ReadLink(linkRef,
+		&messages.LinkQuery{Of: messages.LinkQuery_PATHS, Paths: []string{release.NamePath(llm, "one")}}, 0)
+	require.NoError(t, err)
+	require.Equal(t, messages.LinkVerdict_LINK_CURRENT, b.verdictOn(page.Entries[0]), "the deletion overtakes")
+	shipReleases(a, b)
+	assert.Equal(t, []string{"two"}, b.releaseNames())
+	assert.Len(t, b.releaseFiles(llm, one.Id).Files, 1)
+}
+
+func TestLinkRelease_IncompleteFilesAreFreed(t *testing.T) {
+	promotion := &messages.LinkTerms{Role: &messages.LinkRole{Epoch: 4, Source: "b", Promoted: true}}
+	for _, end := range []*messages.Command{
+		changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Merge{Merge: promotion}}),
+		changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Remove{Remove: true}}),
+		report(&messages.LinkSite{Changes: 100}),
+	} {
+		a, b := releaseRigs(t, false)
+		a.published("one", 20)
+		sendFilesOf(a.fresh(0).Entries[0], a, b)
+		bytes, _ := b.used()
+		require.EqualValues(t, 20, bytes)
+		b.mustDo(end)
+		bytes, _ = b.used()
+		assert.Zero(t, bytes, "files are left")
+	}
+}
+
+func TestLinkRelease_IsHeldWhileThePeerIsTooOld(t *testing.T) {
+	a, b := linkedRigs(t, false)
+	a.mustDo(report(&messages.LinkSite{Cluster: "b"}))
+	a.published("one", 20)
+	enqueue := &messages.LinkEntries{Entries: []*messages.LinkEntry{{Path: llm + "w"}}}
+	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Enqueue{Enqueue: enqueue}}))
+	for queue := range len(messages.LinkQueue_name) {
+		assert.Empty(t, a.queued(messages.LinkQueue(queue), 0).Entries, "the old cluster is offered something")
+	}
+	held, err := a.c.ReadLink(linkRef,
+		&messages.LinkQuery{Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, ForOperator: true}, 0)
+	require.NoError(t, err)
+	require.Len(t, held.Entries, 1)
+	assert.Equal(t, link.PeerTooOld, held.Entries[0].Pending.Reason)
+
+	a.mustDo(report(b.fresh(0).Site))
+	assert.Len(t, a.queued(messages.LinkQueue_LINK_HELD, 0).Entries, 1)
+}
+
+func TestLink_ARenamedDirectorySendsNoContent(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.mustDo(a.put("/m/old/1", 10))
+	a.mustDo(a.put("/m/old/2", 20))
+	ship(a, b)
+	a.mustDo(moveDirectory("/m/old/", "/m/new/", false))
+	assert.Empty(t, ship(a, b))
+	assert.Equal(t, []string{"/m/new/1=10", "/m/new/2=20"}, b.filesAndConflicts())
+}
