@@ -100,6 +100,9 @@ func (s *site) checkStamp(e *edit, stamp *messages.LinkStamp) {
 	}
 }
 
+// conflictsOf returns where the conflicts of a directory are kept.
+func conflictsOf(dir string) string { return link.ConflictsDir(linkName) + dir[1:] }
+
 // originalPath returns the linked path of a file, which may be kept as a conflict.
 func originalPath(path string) string {
 	path, _, _ = strings.Cut(path[strings.Index(path, linkedDir):], "~")
@@ -161,7 +164,7 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 	w.world.Run(link.ReportEvery)
 	require.Equal(w.t, work, w.wan.work, "the link is not silent")
 	for _, s := range w.sites() {
-		kept, _ := s.contents(link.ConflictsDir(linkName))
+		kept, _ := s.contents(conflictsOf(linkedDir))
 		conflicts = append(conflicts, kept...)
 		s.checkAgreement()
 	}

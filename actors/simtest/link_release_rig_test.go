@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -47,12 +49,21 @@ func (n *siteNode) publish(name string, shardBytes int) error {
 		}})
 		files = append(files, &messages.ListedFile{Path: path, Row: &messages.FileRow{Crc32C: crcOf(body)}})
 	}
-	if _, err := n.edge.PutGroup(n.ctx, puts); err != nil {
+	replies, err := n.edge.PutGroup(n.ctx, puts[1:])
+	if err != nil || slices.ContainsFunc(replies, func(r *messages.PutReply) bool { return r.Error != nil }) {
+		return cmp.Or(err, errors.New("a file was not staged"))
+	}
+	if _, err := n.edge.Stat(n.ctx, clientTenant, modelDir+"config", false); err == nil {
+		puts[0].Body, puts[0].Shares = nil, &messages.SharedContent{Path: modelDir + "config"}
+		puts[0].File.Tier = 1
+	}
+	puts[0].Header = &messages.Header{BudgetMs: 5000}
+	if _, err := n.Ask(n.ctx, n.Local(gatewayPath), puts[0]); err != nil {
 		return err
 	}
 	w.published[contentOf("", files)] = name
 	count := uint64(len(files))
-	_, err := n.releases().Publish(n.ctx,
+	_, err = n.releases().Publish(n.ctx,
 		releases.Publication{Directory: modelDir, Name: name, From: staging, ExpectFiles: &count})
 	if err == nil {
 		n.site.count("release published")
@@ -132,6 +143,9 @@ func (s *site) releaseState() (state []string) {
 		all, err := n.releases().List(n.ctx, modelDir)
 		if err != nil {
 			return err
+		}
+		if kept, _ := n.list(conflictsOf(modelDir)); len(kept) > 0 && !s.both.mayMix() {
+			s.violate("%s keeps %s as a conflict", s.name, kept[0].Path)
 		}
 		plain, err := n.list(modelDir)
 		state = []string{contentOf(modelDir, plain)}

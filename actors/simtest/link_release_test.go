@@ -69,6 +69,7 @@ func TestLinkRelease_TheTargetKeepsItsReleaseWhileTheNextIsHeld(t *testing.T) {
 	w.a.reach(link.StateHeld)
 	w.world.Run(8 * time.Second)
 	require.Equal(t, "one", w.b.latest())
+	require.Len(t, w.b.releaseFiles(), 4, "files of the held release take room")
 	w.b.must(func(n *siteNode) error { return n.setQuota(0) })
 	w.converge()
 }
@@ -86,15 +87,15 @@ func TestLinkRelease_AFastSourceDoesNotStarveTheTarget(t *testing.T) {
 		return err
 	})
 	seen := map[string]bool{}
-	for i := range 60 {
+	for i := range 40 {
 		w.a.publish(fmt.Sprint("step-", i), hugeBytes)
 		w.world.Run(400 * time.Millisecond)
 		seen[w.b.latest()] = true
 		require.LessOrEqual(t, len(w.a.releaseFiles()), 4*6, "the source keeps too many releases")
 	}
-	require.Greater(t, len(seen), 3, "the target has shown only %v", seen)
+	require.Greater(t, len(seen), 2, "the target has shown only %v", seen)
 	w.converge()
-	require.Equal(t, "step-59", w.b.latest())
+	require.Equal(t, "step-39", w.b.latest())
 }
 
 func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"tiercel/actors/recovery"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
-	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -284,7 +283,7 @@ func (s *site) restore(backup siteBackup, recovered bool) {
 		if h.catalog == nil {
 			continue
 		}
-		kept, _, _ := h.catalog.List(clientTenant, link.ConflictsDir(linkName), "", "", model.MaxListLimit)
+		kept, _, _ := h.catalog.List(clientTenant, conflictsOf(linkedDir), "", "", model.MaxListLimit)
 		for _, f := range kept {
 			w.keptOnce = append(w.keptOnce, w.editOf(originalPath(f.Path), f.Row))
 		}

@@ -46,7 +46,7 @@
 //	           records tiers
 //	tenant     charges quotas shares survey           what a file is charged, and whether it fits its tenant's quota
 //	link       dates feed missing queue read receive  which changes are sent to a linked cluster, or accepted from it
-//	           release release_receive release_walk
+//	           release release_files release_receive release_walk
 //	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
 //	verify     releases rows                          whether the state keeps the invariants above
 //

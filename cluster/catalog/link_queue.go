@@ -85,7 +85,9 @@ func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry)
 func (c *Catalog) enqueueCopy(l *linkEnd, path string, row *messages.FileRow, since int64) {
 	p := c.dequeue(l, path)
 	if p == nil {
-		p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: contentBytes(path, row)}
+		p = &messages.LinkPending{
+			Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: contentBytes(path, row),
+		}
 	}
 	l.row.Changes++
 	p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.row.Changes
@@ -104,7 +106,10 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 	for _, ack := range acks.GetAcks() {
 		p := c.dequeue(l, ack.GetPath())
 		switch {
-		case p == nil, ack.Sent && p.Change == ack.Change:
+		case p == nil:
+			continue
+		case ack.Sent && p.Change == ack.Change:
+			c.queueLocks(e, l, ack.Path)
 			continue
 		case ack.Sent:
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {

@@ -134,6 +134,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 			c.noteMissing(l, in)
 		}
 	}
+	c.checkReleaseRoom(l, entries, res.Verdicts)
 	return res
 }
 

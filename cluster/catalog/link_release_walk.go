@@ -31,6 +31,25 @@ func (c *Catalog) carrierOf(l *linkEnd, state *messages.LinkEntry) string {
 	return release.NamePath(dir, name)
 }
 
+// queueLocks queues the locked plain files of a release that has been sent, because a release carries no locks. It does
+// nothing for other paths.
+func (c *Catalog) queueLocks(e entry, l *linkEnd, path string) {
+	place, isRecord := release.Parse(path)
+	tenant := l.row.Scope.Tenant
+	if !isRecord || len(c.rules[tenant]) == 0 || c.currentName(tenant, place.Directory) != place.Key {
+		return
+	}
+	plain, _ := c.contentOf(tenant, place.Directory, maxReplacedFiles)
+	for _, f := range plain.files {
+		if f.Row.Lock == nil {
+			continue
+		}
+		if state := c.linkEntry(l, place.Directory+f.Path); c.carrierOf(l, state) == path {
+			c.noteChange(e, l, state, f.Row, true)
+		}
+	}
+}
+
 // foundState returns the state to queue for a path on which a walk found a difference: that of the path itself, or of
 // the release that carries it.
 func (c *Catalog) foundState(e entry, l *linkEnd, path string) *messages.LinkEntry {

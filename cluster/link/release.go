@@ -12,7 +12,9 @@ import (
 const PeerTooOld = "the other cluster has not reported cluster version 8, which releases need; upgrade all its nodes"
 
 // Activation returns the stamp of a local activation. It is greater than all stamps that it replaces, which may be nil.
-func Activation(row *messages.LinkRow, replaced []*messages.LinkStamp, origin uint64, unixMs int64) *messages.LinkStamp {
+func Activation(
+	row *messages.LinkRow, replaced []*messages.LinkStamp, origin uint64, unixMs int64,
+) *messages.LinkStamp {
 	stamp := Next(row, slices.MaxFunc(replaced, Compare), origin, unixMs)
 	stamp.Published, stamp.Seen = true, slices.Clone(stamp.Seen)
 	for _, old := range replaced {
