@@ -155,3 +155,13 @@ func TestLink_ARenamedDirectorySendsNoContent(t *testing.T) {
 	assert.Empty(t, ship(a, b))
 	assert.Equal(t, []string{"/m/new/1=10", "/m/new/2=20"}, b.filesAndConflicts())
 }
+
+func TestLinkRelease_LocksFollowTheRelease(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.mustDo(lockRule("/m/", model.Governance, 60))
+	b.mustDo(lockRule("/m/", 0, 0))
+	a.published("one", 20)
+	shipReleases(a, b)
+	assert.Empty(t, ship(a, b), "content is sent again")
+	assert.EqualValues(t, model.Governance, b.c.Version("default", llm+"w", 0).Lock.GetMode())
+}
