@@ -32,7 +32,7 @@ func contentOf(dir string, files []*messages.ListedFile) (content string) {
 	return content
 }
 
-// publish stages and publishes a release. One of its files never changes, and one has a name of its own.
+// publish stages and publishes a release. One of its files never changes, and one has a unique name.
 func (n *siteNode) publish(name string, shardBytes int) error {
 	w := n.site.both
 	w.stagings++
