@@ -10,6 +10,7 @@ import (
 
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/link"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -168,6 +169,9 @@ func (c *Catalog) enqueueAfter(l *linkEnd, path string, p *messages.LinkPending,
 func (c *Catalog) stampPath(e entry, l *linkEnd, path string, row *messages.FileRow, stamp *messages.LinkStamp) {
 	if row != nil {
 		stamp.Content = cmp.Or(row.LinkStamp.GetContent(), scramble(stamp.Origin+e.index)^xxhash.Sum64String(path))
+		if place, isRecord := release.Parse(path); isRecord {
+			stamp.Content = c.releaseContent(l.row.Scope.Tenant, release.FromRecord(place.Directory, row))
+		}
 		row.LinkStamp = stamp
 		c.setRow(fileKey(l.row.Scope.Tenant, path), row)
 	}

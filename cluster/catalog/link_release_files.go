@@ -18,10 +18,20 @@ func (c *Catalog) wantsReleaseFile(l *linkEnd, in, local *messages.LinkEntry) bo
 		!c.exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) {
 		return false
 	}
-	if local.Row == nil {
-		return !c.exists(fileKey(l.row.Scope.Tenant, release.IDPath(place.Directory, place.Key)))
+	if c.exists(fileKey(l.row.Scope.Tenant, release.IDPath(place.Directory, place.Key))) {
+		return local.Lost && link.HasContent(local.Row, in)
 	}
-	return local.Lost && local.Row.SizeBytes == in.Row.SizeBytes && local.Row.Crc32C == in.Row.Crc32C
+	return local.Lost || !link.HasContent(local.Row, in)
+}
+
+// releaseContent combines the names of the content of a release's stored files. Two releases may have the same id and
+// other content, because checksums do not identify it.
+func (c *Catalog) releaseContent(tenant string, r *messages.Release) (sum uint64) {
+	stored, _ := c.contentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	for _, f := range stored.files {
+		sum = scramble(sum + f.Row.LinkStamp.GetContent())
+	}
+	return sum
 }
 
 // maxSearchedReleases limits the releases in which an offered file is looked for.
@@ -67,7 +77,9 @@ func (c *Catalog) receiveReleaseFile(e entry, file *messages.FileAttributes) *me
 	if l == nil || !link.ValidStamp(file.LinkStamp, l.row.Scope.Id) {
 		return refuse("no_link")
 	}
-	in := &messages.LinkEntry{Path: file.Path, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C}}
+	in := &messages.LinkEntry{
+		Path: file.Path, Stamp: file.LinkStamp, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C},
+	}
 	res := &messages.CommandResult{Version: e.index}
 	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
 		res = c.dispatch(e)

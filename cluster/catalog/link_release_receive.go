@@ -34,6 +34,9 @@ func (c *Catalog) receiveRecord(e entry, l *linkEnd, in *messages.LinkEntry, alo
 	}
 	r := release.FromRecord(dir, in.Row)
 	files, complete := c.completeFiles(tenant, r)
+	if complete && link.Replaces(in.Stamp, local) && c.releaseContent(tenant, r) != in.Stamp.Content {
+		return c.makeWayFor(e, l, in, local, r)
+	}
 	if !complete {
 		return messages.LinkVerdict_LINK_INCOMPLETE
 	}
@@ -71,6 +74,30 @@ func (c *Catalog) receiveRecord(e entry, l *linkEnd, in *messages.LinkEntry, alo
 	}
 	c.noteRemoval(e, tenant)
 	return messages.LinkVerdict_LINK_DONE
+}
+
+// makeWayFor removes a release that has the id of an incoming one and other content, because their files have the same
+// stored paths. The plain files stay until the incoming release is complete.
+func (c *Catalog) makeWayFor(
+	e entry, l *linkEnd, in, local *messages.LinkEntry, r *messages.Release,
+) messages.LinkVerdict {
+	tenant := l.row.Scope.Tenant
+	old := c.findRelease(tenant, r.Directory, r.Name)
+	if old.GetId() != r.Id {
+		c.dropIncomplete(l, release.FilesDir(r.Directory, r.Id))
+		return messages.LinkVerdict_LINK_INCOMPLETE
+	}
+	if link.MayHaveMissed(l.row, in.Stamp, local.Stamp) {
+		losers := c.losingFiles(tenant, old)
+		if !c.roomForLosers(tenant, losers, 0) {
+			return messages.LinkVerdict_LINK_NO_QUOTA
+		}
+		c.keepLosers(e, l, losers)
+	}
+	c.deleteRelease(e, tenant, old)
+	c.dequeue(l, in.Path)
+	c.noteRemoval(e, tenant)
+	return messages.LinkVerdict_LINK_INCOMPLETE
 }
 
 // completeFiles returns the stored files of a release, and reports whether they are all of them, and readable.

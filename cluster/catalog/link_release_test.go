@@ -165,3 +165,15 @@ func TestLinkRelease_LocksFollowTheRelease(t *testing.T) {
 	assert.Empty(t, ship(a, b), "content is sent again")
 	assert.EqualValues(t, model.Governance, b.c.Version("default", llm+"w", 0).Lock.GetMode())
 }
+
+func TestLinkRelease_OtherContentWithTheSameIDIsSent(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	first := a.published("one", 20)
+	shipReleases(a, b)
+	stale := b.c.Version("default", llm+"w", 0).Extents
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	require.Equal(t, first.Id, a.published("one", 20).Id)
+	shipReleases(a, b)
+	assert.Equal(t, "one", b.latest())
+	assert.NotEqual(t, stale[0].String(), b.c.Version("default", llm+"w", 0).Extents[0].String())
+}
