@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/fasthttp/router"
@@ -10,6 +11,7 @@ import (
 	"tiercel/httpapi/admin"
 	"tiercel/httpapi/batch"
 	"tiercel/httpapi/files"
+	"tiercel/httpapi/hub"
 	"tiercel/httpapi/links"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
@@ -32,14 +34,14 @@ type declaration struct {
 func storageRoutes() []declaration {
 	json := (*request.Call).ExpectJSON
 	return append([]declaration{
-		{"GET", "/files?prefix&delimiter&limit&cursor", request.NeedRead, files.List, nil},
+		{"GET", "/files?prefix&delimiter&limit&cursor&release", request.NeedRead, files.List, nil},
 		{"PUT", "/files/{path:*}?*", request.NeedWrite, files.Put, files.ExpectPut},
 		{"GET", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
 		{"HEAD", "/files/{path:*}?*", request.NeedRead, files.Get, nil},
 		{"DELETE", "/files/{path:*}?version&bypass_governance", request.NeedWrite, files.Delete, nil},
 		{"POST", "/move", request.NeedWrite, files.Move, json},
 		// POST for its form; it changes nothing
-		{"POST", "/download?path&version", request.NeedForm, files.Download, nil},
+		{"POST", "/download?path&version&release", request.NeedForm, files.Download, nil},
 		{"POST", "/copy", request.NeedWrite, files.Copy, json},
 		{"POST", "/retier", request.NeedWrite, files.Retier, json},
 		{"GET", "/versions?path&prefix&delimiter&at&limit&cursor", request.NeedRead, files.ListVersions, nil},
@@ -47,6 +49,16 @@ func storageRoutes() []declaration {
 		{"GET", "/versioning", request.NeedRead, files.ListVersioning, nil},
 		{"PUT", "/versioning", request.NeedWrite, files.ChangeVersioning, json},
 		{"PUT", "/lock?bypass_governance", request.NeedWrite, files.ChangeLock, json},
+		{"GET", "/releases?directory", request.NeedRead, files.ListReleases, nil},
+		{"POST", "/releases", request.NeedWrite, files.Publish, json},
+		{"DELETE", "/releases?directory&name", request.NeedWrite, files.DeleteRelease, nil},
+		{"POST", "/releases/activate", request.NeedWrite, files.Activate, json},
+		{"POST", "/releases/keep", request.NeedWrite, files.KeepRelease, json},
+		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
+		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},
+		{"DELETE", "/releases/staging?path", request.NeedWrite, files.Discard, nil},
+		{"POST", "/releases/leases", request.NeedRead, files.Lease, json}, // a lease is part of a download
+		{"DELETE", "/releases/leases?directory&id&lease", request.NeedRead, files.EndLease, nil},
 		{"GET", "/lifecycle?prefix", request.NeedRead, files.ListLifecycle, nil},
 		{"PUT", "/lifecycle?dry_run", request.NeedWrite, files.SetLifecycle, json},
 		{"DELETE", "/lifecycle?prefix&dry_run", request.NeedWrite, files.RemoveLifecycle, json},
@@ -139,6 +151,18 @@ func (s *Server) otherRoutes() []declaration {
 	}
 }
 
+// newHubRoutes returns the routes of the Hugging Face protocol, which the OpenAPI document does not describe. They
+// include the methods of writes, so that the hub can reject them in the form that its clients show.
+func (s *Server) newHubRoutes() (routes []*request.Route) {
+	serve := hub.New().Serve
+	for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
+		rt := s.newRoute(hub.Prefix, declaration{method, "/{path:*}", request.NeedRead, serve, hub.Expect})
+		rt.AppendError = hub.AppendError
+		routes = append(routes, rt)
+	}
+	return routes
+}
+
 // newRoute makes the route of a declaration. Without needs, only admins of the cluster may call it.
 func (s *Server) newRoute(prefix string, d declaration) *request.Route {
 	if d.needs == (request.Need{}) {
@@ -185,6 +209,9 @@ func (s *Server) buildRouter() fasthttp.RequestHandler {
 		}
 		r.Handle(rt.Method, rt.Pattern, handler)
 	}
+	for _, rt := range s.hubRoutes {
+		r.Handle(rt.Method, rt.Pattern, s.env.Traced(request.PlainPattern(rt.Pattern), s.env.Handler(rt)))
+	}
 	r.NotFound = s.env.Handler(s.stray(request.NoRoute))
 	r.MethodNotAllowed = s.env.Handler(s.stray(s.wrongMethod))
 	return r.Handler
@@ -201,7 +228,7 @@ func (s *Server) stray(serve func(*request.Call) error) *request.Route {
 // routeOf returns the route of a request that waits for 100 Continue. A request without a route is let through to its
 // 404.
 func (s *Server) routeOf(method string, path []byte) *request.Route {
-	for _, rt := range s.routes {
+	for _, rt := range slices.Concat(s.routes, s.hubRoutes) {
 		if rt.Method == method && rt.Matches(path) {
 			return rt
 		}

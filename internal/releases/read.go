@@ -63,6 +63,9 @@ func (s Service) find(ctx context.Context, req *messages.List) (*messages.Releas
 	return page.Releases[0], nil
 }
 
+// ContentID returns an id that two files of releases share only if their content is equal.
+func ContentID(row *messages.FileRow) string { return release.ContentID(row) }
+
 // StoredPath returns the path under which the store reads or copies a file of a release. path is the user's path, and
 // begins with the release's directory.
 func StoredPath(r *messages.Release, path string) string { return release.FilePath(r, path) }
@@ -162,7 +165,7 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 	for _, f := range now {
 		if was := before[f.Path]; was == nil {
 			note(f, Added)
-		} else if was.SizeBytes != f.Row.SizeBytes || was.Crc32C != f.Row.Crc32C {
+		} else if release.MayDiffer(was, f.Row) {
 			note(f, Changed)
 		}
 		delete(before, f.Path)
