@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -22,6 +23,8 @@ const (
 	// MaxEntries bounds the entries of one page or command, and MaxPageBytes their encoded size.
 	MaxEntries   = 2000
 	MaxPageBytes = 256 << 10
+	// MaxMissing bounds the paths that a cluster remembers as offered and not arrived.
+	MaxMissing = 10_000
 	// MaxReasonBytes bounds the text that is kept for a held file or a broken connection.
 	MaxReasonBytes = 400
 	// TombstoneSeconds is how long a deletion is remembered: 90 days, and in any case until it was sent.
@@ -40,8 +43,11 @@ func Excluded(path string) string {
 	return ""
 }
 
-// Covers reports whether a link replicates a path.
+// Covers reports whether a link replicates a path. The records and files of releases count as their directory.
 func Covers(scope *messages.LinkScope, tenant, path string) bool {
+	if place, _ := release.Parse(path); place.Kind == release.KindName || place.Kind == release.KindFile {
+		path = place.Directory
+	}
 	return tenant == scope.Tenant && Excluded(path) == "" &&
 		slices.ContainsFunc(scope.Prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
