@@ -158,6 +158,7 @@ func TestRun_RefusesWrongUsage(t *testing.T) {
 		{"million", "--size", "big"},
 		{"million", "--connections", "-1"},
 		{"link", "--large", "0"},
+		{"releases", "--shards", "0"},
 		{"suite", "extra"},
 		{"suite", "--duration", "0s"},
 		{"million", "--files", "0"},

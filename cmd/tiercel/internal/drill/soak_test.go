@@ -225,19 +225,9 @@ func (s *soak) checkDiskUse() {
 	converged := procs.Until(procs.Timeout, func() bool {
 		var tiers api.TierList
 		s.admin(http.MethodGet, "/tiers", "", &tiers)
-		onDisk, live = 0, 0
+		onDisk, live = volumeBytes(s.c), 0
 		for _, tier := range tiers.Tiers {
 			live += *tier.LogicalBytes * int64(min(tier.Copies, len(s.c.Nodes)))
-		}
-		for _, n := range s.c.Nodes {
-			_ = filepath.WalkDir(filepath.Join(n.Dir(), "volumes"), func(_ string, d fs.DirEntry, err error) error {
-				if err == nil {
-					if info, err := d.Info(); err == nil {
-						onDisk += info.Size()
-					}
-				}
-				return nil
-			})
 		}
 		return onDisk <= live*3/2
 	})
@@ -247,4 +237,19 @@ func (s *soak) checkDiskUse() {
 	evicted := slices.ContainsFunc(events.Events, func(e api.Event) bool { return strings.Contains(e.Text, "evicted") })
 	s.t.Logf("%d MiB written, %d slow downloads, files evicted: %v; %d MiB on disk for %d MiB of live copies",
 		s.written.Load()>>20, s.downloads.Load(), evicted, onDisk>>20, live>>20)
+}
+
+// volumeBytes returns the size of the volume files of all nodes.
+func volumeBytes(c *procs.Cluster) (sum int64) {
+	for _, n := range c.Nodes {
+		_ = filepath.WalkDir(filepath.Join(n.Dir(), "volumes"), func(_ string, d fs.DirEntry, err error) error {
+			if err == nil {
+				if info, err := d.Info(); err == nil {
+					sum += info.Size()
+				}
+			}
+			return nil
+		})
+	}
+	return sum
 }

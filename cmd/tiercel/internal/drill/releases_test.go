@@ -1,0 +1,247 @@
+package drill
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"tiercel/internal/procs"
+)
+
+const (
+	checkpointDir = "/models/run"
+	ranks         = 2
+	shardsPerRank = 2
+	shardBytes    = 512 << 10
+	stepBytes     = ranks * shardsPerRank * shardBytes
+	keptSteps     = 3
+)
+
+// trainingSite is a cluster at which a loader reads checkpoints.
+type trainingSite struct {
+	*procs.Cluster
+	name          string
+	loads, loaded atomic.Int64 // how many checkpoints, and the step of the last one
+}
+
+// training saves checkpoints in east, which is linked to west.
+type training struct {
+	t          *testing.T
+	east, west *trainingSite
+	published  atomic.Int64 // the last step
+	stopped    atomic.Bool
+}
+
+func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *testing.T) {
+	site := func(name string) *trainingSite {
+		s := &trainingSite{name: name, Cluster: cluster(t, 3, "--capacity", fmt.Sprint(soakCapacity))}
+		t.Cleanup(func() {
+			if t.Failed() {
+				t.Log(name, s.Logs(15))
+			}
+		})
+		return s
+	}
+	d := &training{t: t, east: site("east"), west: site("west")}
+	sites := []*trainingSite{d.east, d.west}
+	require.NoError(t, d.east.send("POST", "/cluster/links", nil,
+		`{"name":"dr","prefixes":["/models/"],"endpoints":["%s"]}`, strings.Join(d.west.servers(), `","`)))
+	require.NoError(t, d.east.send("PUT", "/lifecycle", nil, `{"prefix":"/models/","keep_releases":%d}`, keptSteps))
+
+	var work sync.WaitGroup
+	stop := func() { d.stopped.Store(true); work.Wait() }
+	defer stop()
+	work.Go(d.train)
+	for _, s := range sites {
+		d.await("the first release in "+s.name, func() bool { return len(s.releases()) > 0 })
+		work.Go(func() { d.keepLoading(s) })
+	}
+	d.awaitProgress()
+	for _, s := range sites {
+		master := masterOf(t, s.Cluster)
+		for _, n := range []*procs.Node{master, s.Nodes[rand.IntN(len(s.Nodes))]} {
+			n.Kill()
+			require.NoError(t, n.Start())
+			require.NoError(t, s.WaitFormed(procs.Timeout))
+			d.awaitProgress()
+		}
+	}
+
+	// A disk may hold the kept steps, the staged one, one that is being loaded, and for each kill one whose lease the
+	// loader never received. Compaction leaves up to half as much again.
+	const boundSteps = (keptSteps + 2 + 2) * 3 / 2
+	d.await("twice as many steps as the bound", func() bool { return d.published.Load() >= 2*boundSteps })
+	for _, s := range sites {
+		d.await("bounded disk use in "+s.name, func() bool {
+			return volumeBytes(s.Cluster) <= int64(len(s.Nodes))*boundSteps*stepBytes
+		})
+	}
+	stop()
+	last := d.published.Load()
+	kept := fmt.Sprintf("step-%d step-%d step-%d", last, last-1, last-2)
+	for _, s := range sites {
+		d.await(kept+" in "+s.name, func() bool { return strings.Join(s.releases(), " ") == kept })
+		t.Logf("%s: %d loads; %d MiB on disk after %d steps of %d MiB in three copies",
+			s.name, s.loads.Load(), volumeBytes(s.Cluster)>>20, last, stepBytes>>20)
+	}
+}
+
+// await waits for a condition. It ends the test if the trainer or a loader has failed.
+func (d *training) await(what string, holds func() bool) {
+	d.t.Helper()
+	require.True(d.t, procs.Until(procs.Timeout, func() bool { return d.t.Failed() || holds() }), "missing: %s", what)
+	if d.t.Failed() {
+		d.t.FailNow()
+	}
+}
+
+// awaitProgress waits until both sites have loaded a step that is not published yet.
+func (d *training) awaitProgress() {
+	d.t.Helper()
+	before := d.published.Load()
+	for _, s := range []*trainingSite{d.east, d.west} {
+		d.await("a load of a new step in "+s.name, func() bool { return s.loaded.Load() > before })
+	}
+}
+
+// shard returns the name and the content of a file of a checkpoint.
+func shard(step int64, rank, i int) (name string, content []byte) {
+	return fmt.Sprintf("__%d_%d.distcp", rank, i),
+		soakFile{uint64(step<<8) + uint64(rank*shardsPerRank+i), shardBytes}.body()
+}
+
+func (d *training) train() {
+	pace := time.NewTicker(700 * time.Millisecond)
+	defer pace.Stop()
+	for step := int64(1); !d.stopped.Load() && assert.NoError(d.t, d.save(step), "step %d", step); step++ {
+		d.published.Store(step)
+		<-pace.C
+	}
+}
+
+// save has all ranks write into one staging directory, and publishes it.
+func (d *training) save(step int64) error {
+	var staging struct{ Path string }
+	if err := d.east.send("POST", "/releases/staging", &staging, `{"directory":%q}`, checkpointDir); err != nil {
+		return err
+	}
+	var writers errgroup.Group
+	for rank := range ranks {
+		writers.Go(func() (err error) {
+			for i := 0; i < shardsPerRank && err == nil; i++ {
+				name, content := shard(step, rank, i)
+				err = d.east.send("PUT", "/files"+staging.Path+name, nil, "%s", content)
+			}
+			return err
+		})
+	}
+	writers.Go(func() error { return d.east.send("PUT", "/files"+staging.Path+".metadata", nil, "%d", step) })
+	if err := writers.Wait(); err != nil {
+		return err
+	}
+	return d.east.send("POST", "/releases", nil, `{"directory":%q,"name":"step-%d","from":%q,"expect_files":%d}`,
+		checkpointDir, step, staging.Path, ranks*shardsPerRank+1)
+}
+
+// keepLoading downloads the latest release with the CLI, again and again. Every download must succeed.
+func (d *training) keepLoading(s *trainingSite) {
+	dir, pace := filepath.Join(d.t.TempDir(), "checkpoint"), time.NewTicker(200*time.Millisecond)
+	defer pace.Stop()
+	for ; !d.stopped.Load(); <-pace.C {
+		oldest := s.loaded.Load()
+		if s == d.east {
+			oldest = max(oldest, d.published.Load())
+		}
+		out, err := exec.Command(build(d.t), "get", checkpointDir, dir, "--release", "latest", "--server",
+			strings.Join(s.servers(), ",")).CombinedOutput()
+		if !assert.NoError(d.t, err, "a load in %s: %s", s.name, out) {
+			return
+		}
+		step, err := completeStep(dir)
+		if !assert.NoError(d.t, err, "a load in %s", s.name) ||
+			!assert.GreaterOrEqual(d.t, step, oldest, "a load in %s is stale", s.name) ||
+			!assert.NoError(d.t, os.RemoveAll(dir)) {
+			return
+		}
+		s.loaded.Store(step)
+		s.loads.Add(1)
+	}
+}
+
+// completeStep returns the step of the checkpoint in dir, or an error unless dir has exactly the files of that step.
+func completeStep(dir string) (step int64, err error) {
+	metadata, err := os.ReadFile(filepath.Join(dir, ".metadata"))
+	if err != nil {
+		return 0, err
+	}
+	if _, err := fmt.Sscan(string(metadata), &step); err != nil {
+		return 0, err
+	}
+	for i := range ranks * shardsPerRank {
+		name, want := shard(step, i/shardsPerRank, i%shardsPerRank)
+		if got, _ := os.ReadFile(filepath.Join(dir, name)); string(got) != string(want) {
+			return 0, fmt.Errorf("%s is not of step %d: %d bytes, %.16q", name, step, len(got), got)
+		}
+	}
+	if all, _ := os.ReadDir(dir); len(all) != ranks*shardsPerRank+1 {
+		return 0, fmt.Errorf("step %d has other files: %v", step, all)
+	}
+	return step, nil
+}
+
+func (s *trainingSite) servers() (urls []string) {
+	for _, n := range s.Nodes {
+		urls = append(urls, n.Server())
+	}
+	return urls
+}
+
+// releases returns the names of the checkpoints, newest first, or nil if the request fails.
+func (s *trainingSite) releases() (names []string) {
+	var list struct{ Releases []struct{ Name string } }
+	_ = s.send("GET", "/releases?directory="+checkpointDir, &list, "")
+	for _, r := range list.Releases {
+		names = append(names, r.Name)
+	}
+	return names
+}
+
+// send repeats a request, on any node, until it gets a definite response.
+func (s *trainingSite) send(method, path string, into any, format string, args ...any) (err error) {
+	var status int
+	var answer []byte
+	procs.Until(procs.Timeout, func() bool {
+		url := s.Nodes[rand.IntN(len(s.Nodes))].URL() + path
+		req, _ := http.NewRequest(method, url, strings.NewReader(fmt.Sprintf(format, args...)))
+		req.Header.Set("Content-Type", "application/json")
+		var resp *http.Response
+		if resp, err = http.DefaultClient.Do(req); err != nil {
+			return false
+		}
+		defer func() { _ = resp.Body.Close() }()
+		answer, err = io.ReadAll(resp.Body)
+		status = resp.StatusCode
+		return err == nil && status != http.StatusServiceUnavailable && status != http.StatusGatewayTimeout
+	})
+	switch {
+	case err == nil && status/100 != 2:
+		return fmt.Errorf("%s %s: %d %s", method, path, status, answer)
+	case err == nil && into != nil:
+		return json.Unmarshal(answer, into)
+	}
+	return err
+}
