@@ -32,6 +32,8 @@ LINK_SEEDS ?= 100
 FRESH_LINK_SEEDS ?= 6
 SPACE_SEEDS ?= 1000
 FRESH_SPACE_SEEDS ?= 100
+RELEASE_SEEDS ?= 1000
+FRESH_RELEASE_SEEDS ?= 20
 FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # make test runs one in this many tests of the simulator, and make ci tries one in twenty planted bugs. Each commit gets
 # a different selection.
@@ -51,7 +53,7 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... 
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
-	sim-cluster sim-links sim-space sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
+	sim-cluster sim-links sim-space sim-releases sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
 	bench proto lint fuzz clean format size notices unit stories some-stories
 
 run: build
@@ -164,6 +166,11 @@ sim-space:
 	TIERCEL_SPACE_SEEDS=$(SPACE_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestSpaceSeeds' ./actors/simtest
 
+# Releases and directory renames, racing with writers, readers and faults.
+sim-releases:
+	TIERCEL_RELEASE_SEEDS=$(RELEASE_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'TestReleaseSeeds' ./actors/simtest
+
 sim-fresh:
 	@echo "fresh seed $(FRESH_SEED); repeat with: make sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)"
 	@$(MAKE) --no-print-directory sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)
@@ -171,6 +178,7 @@ sim-fresh:
 	@$(MAKE) --no-print-directory sim-cluster SEED=$(FRESH_SEED)
 	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
 	@$(MAKE) --no-print-directory sim-space SEED=$(FRESH_SEED) SPACE_SEEDS=$(FRESH_SPACE_SEEDS)
+	@$(MAKE) --no-print-directory sim-releases SEED=$(FRESH_SEED) RELEASE_SEEDS=$(FRESH_RELEASE_SEEDS)
 
 # Partitions of real processes by a packet filter, in a separate network namespace;
 # it needs root and iptables.

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -46,7 +47,8 @@ type spaceParams struct {
 	disk       diskSize
 	dirs       []*directory
 	link       bool          // linkedDir is linked to a second cluster, which has one node and a large disk
-	upgrade    bool          // the nodes begin with a program of cluster version 4
+	upgrade    bool          // the nodes begin with an older program
+	from       uint32        // the cluster version of that program; 0: the last one without pins
 	backupKeep time.Duration // the setting backup.keep_seconds
 }
 
@@ -55,7 +57,7 @@ type spaceWorld struct {
 	*twoSites
 	spaceParams
 	model   reference
-	older   map[*host]bool // hosts that still have the program of cluster version 4
+	older   map[*host]bool // hosts that still have the older program
 	calls   []*nodeCall    // in flight
 	backups []*takenBackup
 	uploads int    // multipart uploads begun
@@ -124,7 +126,7 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
 		if w.older[h] {
-			opt.Knows = upgrade.Pins - 1
+			opt.Knows = cmp.Or(w.from, upgrade.Pins-1)
 		}
 	}
 	s.hosts = append(s.hosts, h)

@@ -106,10 +106,7 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 		s.startFaults()
 	}
 	if on.wrongClocks {
-		s.repeat(6*time.Second, func(then func(error)) {
-			s.a.masterOrAny().node.SetWallClock(s.a.duration(-5*time.Second, time.Minute))
-			then(nil)
-		})
+		s.startWrongClocks()
 	}
 	if on.upgrade {
 		s.upgradeNodes()

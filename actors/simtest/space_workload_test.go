@@ -140,6 +140,13 @@ func (s *spaceSeed) startFaults() {
 	})
 }
 
+func (s *spaceSeed) startWrongClocks() {
+	s.repeat(6*time.Second, func(then func(error)) {
+		s.a.masterOrAny().node.SetWallClock(s.a.duration(-5*time.Second, time.Minute))
+		then(nil)
+	})
+}
+
 // upgradeNodes restarts one node after the other with the newest program.
 func (s *spaceSeed) upgradeNodes() {
 	s.run(s.a.duration(2*time.Second, 10*time.Second))

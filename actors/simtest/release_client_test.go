@@ -1,0 +1,301 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// releaseClient sends requests through one node, and records them in the history.
+type releaseClient struct {
+	*releaseSeed
+	n       *siteNode
+	service releases.Service
+}
+
+func (c releaseClient) oneIn(n int) bool { return c.world.Rand().IntN(n) == 0 }
+
+func (c releaseClient) pause(longest time.Duration) { c.n.Sleep(c.n.ctx, c.a.duration(0, longest)) }
+
+// begin adds a request to the history. Its outcome is unknown until end is called.
+func (c releaseClient) begin(what, ref string, spec func(*dirState) []string) *releaseOp {
+	c.ticks++
+	o := &releaseOp{what: what, at: c.now(), call: c.ticks, ref: ref, spec: spec}
+	c.history = append(c.history, o)
+	return o
+}
+
+// end records the result of a request, or its error, which it returns.
+func (c releaseClient) end(o *releaseOp, result string, err error) error {
+	c.ticks++
+	kind, _, _ := strings.Cut(o.what, " ")
+	switch code := model.CodeOf(err); {
+	case err == nil:
+		o.ret, o.result = c.ticks, result
+		c.a.count(kind)
+	case code == model.CodeConflict && c.upgrade && strings.Contains(err.Error(), "cluster version"):
+		c.forget(o, "rejected before the upgrade")
+	case code == model.CodeQuotaExceeded && (kind == "put" || kind == "move-out"):
+		c.forget(o, "quota exceeded")
+	case code == model.CodeNotFound || code == model.CodeConflict || code == model.CodePreconditionFailed:
+		o.ret, o.result = c.ticks, cmp.Or(model.ReasonOf(err), string(code))
+		c.a.count(o.result)
+	case c.transient(err):
+		c.a.count("outcome unknown")
+	default:
+		c.a.violate("%s has failed: %v", o.what, err)
+	}
+	return err
+}
+
+// forget removes a request that was rejected for a reason outside of the reference model.
+func (c releaseClient) forget(o *releaseOp, why string) {
+	c.history = slices.DeleteFunc(c.history, func(other *releaseOp) bool { return other == o })
+	c.a.count(why)
+}
+
+// transient reports whether a fault explains an error.
+func (c releaseClient) transient(err error) bool {
+	return c.a.troubled && slices.Contains([]model.Code{
+		model.CodeUnavailable, model.CodeNoMaster, model.CodeDeadlineExceeded, model.CodeOutcomeUnknown,
+		model.CodeInsufficientReplicas, model.CodeOverloaded,
+	}, model.CodeOf(err))
+}
+
+func summaryOf(r *messages.Release) string {
+	return summarize(r.GetName(), r.GetFiles(), r.GetSizeBytes())
+}
+
+// anyRef draws "latest" or a recent name, which may not exist.
+func (c releaseClient) anyRef() string {
+	if c.oneIn(4) {
+		return model.LatestRelease
+	}
+	return fmt.Sprint("step-", c.names-c.world.Rand().IntN(5))
+}
+
+// anyCondition draws an if_current.
+func (c releaseClient) anyCondition() (ifCurrent *string, text string) {
+	if !c.oneIn(3) {
+		return nil, ""
+	}
+	name := c.lastCurrent
+	if c.oneIn(4) {
+		name = ""
+	}
+	return &name, fmt.Sprintf(" if %q is current", name)
+}
+
+// contentOf returns what a listing of a directory shows. It leaves out managed staging directories below it.
+func (c releaseClient) contentOf(dir string, files []*messages.ListedFile) (content dirContent) {
+	for _, f := range files {
+		relative := strings.TrimPrefix(f.Path, dir)
+		i, p := slices.Index(releasePaths[:], relative), c.model.payloads[f.Row.Crc32C]
+		switch {
+		case model.InStaging("/" + relative):
+		case i < 0 || p == nil || content[i] != nil:
+			c.a.violate("a listing of %s shows %s, which no client has stored there", dir, f.Path)
+		default:
+			content[i] = p
+		}
+	}
+	return content
+}
+
+func (c releaseClient) listPlain() error {
+	o := c.begin("list-plain", "", func(s *dirState) []string { return []string{s.plain.String()} })
+	files, err := c.n.list(c.dir)
+	return c.end(o, c.contentOf(c.dir, files).String(), err)
+}
+
+func (c releaseClient) listReleases() ([]*messages.Release, error) {
+	o := c.begin("list-releases", everyRelease, (*dirState).list)
+	all, err := c.service.List(c.n.ctx, c.dir)
+	var lines []string
+	for _, r := range all {
+		if lines = append(lines, listed(summaryOf(r), r.Current, r.Keep)); r.Current {
+			c.lastCurrent = r.Name
+		}
+	}
+	if c.end(o, fmt.Sprint(lines), err) != nil && o.result == "" {
+		c.forget(o, "listing failed")
+	}
+	return all, err
+}
+
+func (c releaseClient) anyPayload() *payload { return c.newPayload(100 + c.world.Rand().IntN(8<<10)) }
+
+// writePlain stores or deletes a plain file, or renames a directory into or out of the plain one.
+func (c releaseClient) writePlain() error {
+	i := c.world.Rand().IntN(len(releasePaths))
+	path := c.dir + releasePaths[i]
+	switch c.world.Rand().IntN(6) {
+	case 0:
+		o := c.begin("delete-file "+path, "", func(s *dirState) []string { return s.write(i, nil) })
+		_, err := c.n.edge.Delete(c.n.ctx, clientTenant, path, nil)
+		return c.end(o, resultOK, err)
+	case 1:
+		return c.moveIn()
+	case 2:
+		return c.moveOut()
+	}
+	p := c.anyPayload()
+	o := c.begin(fmt.Sprintf("put %s=%08x", path, p.crc), "", func(s *dirState) []string { return s.write(i, p) })
+	_, err := c.n.putBytes(model.PutRequest{Path: path}, p.body)
+	return c.end(o, resultOK, err)
+}
+
+// privateDir returns a directory that no other client uses.
+func (c releaseClient) privateDir() string {
+	c.ticks++
+	return fmt.Sprintf("/datasets/%d/", c.ticks)
+}
+
+func (c releaseClient) moveIn() error {
+	from := staged{path: c.privateDir()}
+	if err := c.stage(&from); err != nil {
+		return err
+	}
+	o := c.begin(fmt.Sprint("move-in ", from.path, from.files), "", func(s *dirState) []string { return s.moveIn(from) })
+	_, err := c.service.MoveDirectory(c.n.ctx, from.path, c.dir, true)
+	return cmp.Or(c.end(o, resultOK, err), c.listStaged(from))
+}
+
+func (c releaseClient) moveOut() error {
+	to := c.privateDir()
+	o := c.begin("move-out "+to, "", (*dirState).moveOut)
+	_, err := c.service.MoveDirectory(c.n.ctx, c.dir+renamedDir, to+renamedDir, false)
+	if c.end(o, resultOK, err) != nil {
+		return err
+	}
+	files, err := c.n.list(to)
+	if err == nil {
+		o.result = c.contentOf(to, files).String()
+	}
+	return cmp.Or(err, c.removeAll(to))
+}
+
+func (c releaseClient) removeAll(prefix string) error {
+	files, err := c.n.list(prefix)
+	for _, f := range files {
+		if err == nil && !model.InRecordsDir(f.Path) && !model.InStaging(f.Path) {
+			_, err = c.n.edge.Delete(c.n.ctx, clientTenant, f.Path, nil)
+		}
+	}
+	return err
+}
+
+// stage fills a directory with at least one file. Some files have the content that was last staged at their path.
+func (c releaseClient) stage(to *staged) error {
+	for i, path := range releasePaths {
+		p := c.lastStaged[i]
+		switch {
+		case i != 1 && c.oneIn(3):
+			continue
+		case p != nil && c.oneIn(3):
+			p.writes++
+		default:
+			p = c.anyPayload()
+		}
+		if _, err := c.n.putBytes(model.PutRequest{Path: to.path + path}, p.body); err != nil {
+			return err
+		}
+		to.files[i], c.lastStaged[i] = p, p
+	}
+	return nil
+}
+
+func (c releaseClient) listStaged(from staged) error {
+	o := c.begin("list-staged "+from.path, "", func(s *dirState) []string { return []string{s.remaining(from).String()} })
+	files, err := c.n.list(from.path)
+	return c.end(o, c.contentOf(from.path, files).String(), err)
+}
+
+// publishAny publishes the plain files, a directory of its own, or a managed staging directory.
+func (c releaseClient) publishAny() error {
+	switch c.world.Rand().IntN(4) {
+	case 0:
+		return c.publish(staged{}, forever)
+	case 1:
+		return c.publishManaged(0)
+	}
+	from := staged{path: c.privateDir()}
+	err := c.stage(&from)
+	if err == nil {
+		if err = c.publish(from, forever); c.transient(err) {
+			return err // the request may still take effect
+		}
+		err = c.listStaged(from)
+	}
+	return cmp.Or(err, c.removeAll(from.path))
+}
+
+// publishManaged waits between staging and publishing. It leaves the directory to expire if it is not published.
+func (c releaseClient) publishManaged(wait time.Duration) (err error) {
+	var from staged
+	expires := c.now() + uploadExpiry - clockGrain
+	if from.path, err = c.service.Stage(c.n.ctx, c.dir); err != nil {
+		return err
+	}
+	if err := c.stage(&from); err != nil {
+		return err
+	}
+	c.n.Sleep(c.n.ctx, wait)
+	return c.publish(from, expires)
+}
+
+// publish sends one publication, and sometimes repeats it. The staging directory does not expire before a time.
+func (c releaseClient) publish(from staged, expires time.Duration) (unknown error) {
+	ifCurrent, condition := c.anyCondition()
+	p := releases.Publication{Directory: c.dir, Name: c.anyRef(), From: from.path, IfCurrent: ifCurrent, Keep: c.oneIn(8)}
+	if p.Name == model.LatestRelease || !c.oneIn(4) {
+		c.names++
+		p.Name = fmt.Sprint("step-", c.names)
+	}
+	what := fmt.Sprintf("publish %s from %q%v%s keep=%v", p.Name, from.path, from.files, condition, p.Keep)
+	for range 3 {
+		o := c.begin(what, p.Name, func(s *dirState) []string { return s.publish(p.Name, from, ifCurrent, p.Keep) })
+		r, err := c.service.Publish(c.n.ctx, p)
+		switch err = c.end(o, summaryOf(r), err); {
+		case o.result == model.ReasonNoStaging && c.now() >= expires:
+			c.forget(o, "staging directory ended")
+			return unknown
+		case c.transient(err):
+			unknown = err
+		case !c.oneIn(3):
+			return unknown
+		}
+		c.pause(time.Second)
+		c.a.count("repeat")
+	}
+	return unknown
+}
+
+// administer activates, deletes or marks a release.
+func (c releaseClient) administer() error {
+	ref := c.anyRef()
+	switch c.world.Rand().IntN(5) {
+	case 0, 1:
+		ifCurrent, condition := c.anyCondition()
+		o := c.begin("activate "+ref+condition, ref, func(s *dirState) []string { return s.activate(ref, ifCurrent) })
+		r, err := c.service.Activate(c.n.ctx, c.dir, ref, ifCurrent)
+		return c.end(o, summaryOf(r), err)
+	case 2:
+		keep := c.oneIn(2)
+		o := c.begin(fmt.Sprint("keep ", ref, " ", keep), ref, func(s *dirState) []string { return s.setKeep(ref, keep) })
+		r, err := c.service.SetKeep(c.n.ctx, c.dir, ref, keep)
+		return c.end(o, summaryOf(r), err)
+	}
+	return c.remove(ref)
+}
+
+func (c releaseClient) remove(ref string) error {
+	o := c.begin("delete "+ref, ref, func(s *dirState) []string { return s.remove(ref) })
+	return c.end(o, resultOK, c.service.Delete(c.n.ctx, c.dir, ref))
+}

@@ -1,0 +1,206 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
+	"tiercel/internal/releases"
+	"tiercel/messages"
+)
+
+// releaseSeed is a world in which several clients work on the releases and the plain files of one directory.
+type releaseSeed struct {
+	*spaceSeed
+	dir          string
+	keepReleases int   // 0: no rule
+	quota        int64 // 0: none
+
+	history     []*releaseOp
+	ticks       int // counts calls and returns
+	names       int // of the newest name, "step-N"
+	lastCurrent string
+	lastStaged  dirContent
+}
+
+func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
+	random := rand.New(rand.NewPCG(seed, 0x72656c65))
+	oneIn := func(n int) bool { return random.IntN(n) == 0 }
+	// A top-level directory has its managed staging directories inside it.
+	dir := &directory{prefix: [...]string{"/models/llm/", "/models/", "/sessions/run/"}[random.IntN(3)]}
+	dir.versioned, dir.keep = oneIn(3), 3*time.Second
+	on := combination{
+		spaceParams: spaceParams{
+			seed: seed, nodes: [...]int{1, 3}[random.IntN(2)], disk: largeDisk, dirs: []*directory{dir},
+			upgrade: oneIn(4), from: upgrade.Releases - 1, backupKeep: time.Minute,
+		},
+		faults: !oneIn(4), powerLoss: oneIn(2), wrongClocks: oneIn(4),
+	}
+	w := &releaseSeed{dir: dir.prefix, keepReleases: random.IntN(4)}
+	if oneIn(3) {
+		w.quota = 80 << 10
+	}
+	t.Logf("%v\nkeep_releases %d, quota %d", on, w.keepReleases, w.quota)
+	w.spaceSeed = &spaceSeed{spaceWorld: newSpaceWorld(t, on.spaceParams), on: on}
+	w.model.files = nil // the history replaces the reference model of single files
+	return w
+}
+
+func (w *releaseSeed) as(f func(releaseClient) error) func(*siteNode) error {
+	return func(n *siteNode) error {
+		return f(releaseClient{w, n, releases.Service{Store: n.edge, Tenant: clientTenant}})
+	}
+}
+
+// insist repeats f until it succeeds, whatever faults occur.
+func (w *releaseSeed) insist(f func(releaseClient) error) {
+	w.t.Helper()
+	w.eventually(time.Minute, func() string {
+		return problemOf(w.await(func(then func(error)) { w.call(w.as(f), then) }))
+	})
+}
+
+func (w *releaseSeed) startClients() {
+	client := func(longestPause time.Duration, f func(releaseClient) error) {
+		w.repeat(longestPause, func(then func(error)) { w.call(w.as(f), then) })
+	}
+	for _, longestPause := range []time.Duration{100 * time.Millisecond, 2 * time.Second} {
+		client(2*time.Second, releaseClient.publishAny)
+		client(2*time.Second, releaseClient.writePlain)
+		client(time.Second, func(c releaseClient) error { return c.download(c.anyRef(), c.oneIn(2), longestPause) })
+	}
+	client(time.Second, releaseClient.administer)
+	client(time.Second, func(c releaseClient) error { return c.download(model.LatestRelease, c.oneIn(2), time.Second) })
+	client(500*time.Millisecond, func(c releaseClient) error {
+		_, err := c.listReleases()
+		return cmp.Or(err, c.listPlain())
+	})
+	client(10*time.Second, func(c releaseClient) error {
+		return c.publishManaged(uploadExpiry + c.a.duration(-time.Second, 2*time.Second))
+	})
+}
+
+func playReleases(t *testing.T, seed uint64) *releaseSeed {
+	w := newReleaseSeed(t, seed)
+	w.insist(func(c releaseClient) error { return c.n.setQuota(w.quota) })
+	w.startClients()
+	if w.on.faults {
+		w.startFaults()
+	}
+	if w.on.wrongClocks {
+		w.startWrongClocks()
+	}
+	if w.upgrade {
+		w.upgradeNodes()
+	}
+	w.insist(func(c releaseClient) error {
+		if w.keepReleases == 0 {
+			_, err := c.service.Stage(c.n.ctx, w.dir) // waits for the upgrade
+			return err
+		}
+		_, err := c.n.edge.SetLifecycle(c.n.ctx, &messages.SetLifecycle{
+			Tenant: clientTenant, Prefix: w.dir, Rules: []*messages.LifecycleRule{{
+				Prefix: w.dir, KeepReleases: uint32(w.keepReleases), KeepVersionsSeconds: new(wholeSeconds(w.dirs[0].keep)),
+			}},
+		})
+		return err
+	})
+	w.run(spaceHorizon)
+	w.stopped = true
+	w.a.heal()
+	w.until("all requests have ended", func() bool { return len(w.calls) == 0 && w.a.serving() })
+	w.a.troubled = true
+	w.a.crashAll(true)
+	w.checkAtRest()
+	w.checkAllIsFreed()
+	return w
+}
+
+// checkAtRest reads everything once more, and checks the history, the retention and the quota.
+func (w *releaseSeed) checkAtRest() {
+	w.t.Helper()
+	w.checkHistory() // a wrong result explains more than the errors that follow from it
+	w.insist(func(c releaseClient) error {
+		all, err := c.listReleases()
+		for i, r := range all {
+			if w.keepReleases > 0 && i >= w.keepReleases && !r.Current && !r.Keep {
+				return fmt.Errorf("keep_releases %d has not deleted %s", w.keepReleases, r.Name)
+			}
+			err = cmp.Or(err, c.download(r.Name, false, 0))
+		}
+		return cmp.Or(err, c.listPlain())
+	})
+	w.checkHistory()
+	w.eventually(time.Minute, func() string { return w.usageProblem(w.a.newestCatalog()) })
+	w.checkConvergence()
+	w.a.checkAgreement()
+	w.a.countDropped()
+}
+
+func (w *releaseSeed) checkHistory() {
+	w.t.Helper()
+	if problem := checkReleaseOrder(w.history, w.keepReleases); problem != "" {
+		w.t.Fatal(problem)
+	}
+}
+
+// checkAllIsFreed deletes all releases and files. Leases and staging directories must then expire, and leave nothing.
+func (w *releaseSeed) checkAllIsFreed() {
+	w.t.Helper()
+	w.insist(func(c releaseClient) error {
+		all, err := c.listReleases()
+		for _, r := range all {
+			err = cmp.Or(err, c.remove(r.Name))
+		}
+		return cmp.Or(err, c.removeAll(w.dir), c.removeAll("/datasets/"))
+	})
+	w.eventually(time.Minute, func() string {
+		c := w.a.newestCatalog()
+		if rows := storedRows(c); len(rows) > 0 {
+			return fmt.Sprintf("space does not come back: %d rows are left, such as %s", len(rows), rows[0].Path)
+		}
+		return w.usageProblem(c)
+	})
+	w.checkConvergence()
+	w.a.checkAgreement()
+	w.run(time.Second) // reports the violations of the last check
+}
+
+// It plays TIERCEL_RELEASE_SEEDS seeds from TIERCEL_SEED. Every sixteenth is played twice and must give the same trace.
+func TestReleaseSeeds(t *testing.T) {
+	const usualSeeds = 12
+	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_RELEASE_SEEDS", usualSeeds)
+	fired := map[string]int{}
+	for seed := first; seed < first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Logf("replay with: make sim-releases SEED=%d RELEASE_SEEDS=1", seed)
+			w := playReleases(t, seed)
+			if seed%16 == 2 {
+				require.Equal(t, w.world.TraceHash(), playReleases(t, seed).world.TraceHash(),
+					"the same seed gave two traces")
+			}
+			for name, k := range w.a.fired {
+				fired[name] += k
+			}
+		})
+	}
+	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
+	if n < 200 && (first != 1 || n < usualSeeds) {
+		return // too few to meet everything for certain
+	}
+	for _, what := range []string{
+		"publish", "repeat", "activate", "delete", "keep", "move-in", "move-out", "read", "broken-download",
+		"download of a deleted release", "lease abandoned", "staging directory ended", "quota exceeded",
+		model.ReasonIfCurrent, model.ReasonReleaseExists, "upgrade", "rejected before the upgrade", "master killed",
+		"volume dropped",
+	} {
+		assert.NotZero(t, fired[what], "never seen: %s", what)
+	}
+}
