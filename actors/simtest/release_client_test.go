@@ -162,7 +162,8 @@ func (c releaseClient) moveIn() error {
 	if err := c.stage(&from); err != nil {
 		return err
 	}
-	o := c.begin(fmt.Sprint("move-in ", from.path, from.files), "", func(s *dirState) []string { return s.moveIn(from) })
+	o := c.begin(fmt.Sprint("move-in ", from.path, from.files), "",
+		func(s *dirState) []string { return s.moveIn(from) })
 	_, err := c.service.MoveDirectory(c.n.ctx, from.path, c.dir, true)
 	return cmp.Or(c.end(o, resultOK, err), c.listStaged(from))
 }
@@ -189,113 +190,4 @@ func (c releaseClient) removeAll(prefix string) error {
 		}
 	}
 	return err
-}
-
-// stage fills a directory with at least one file. Some files have the content that was last staged at their path.
-func (c releaseClient) stage(to *staged) error {
-	for i, path := range releasePaths {
-		p := c.lastStaged[i]
-		switch {
-		case i != 1 && c.oneIn(3):
-			continue
-		case p != nil && c.oneIn(3):
-			p.writes++
-		default:
-			p = c.anyPayload()
-		}
-		if _, err := c.n.putBytes(model.PutRequest{Path: to.path + path}, p.body); err != nil {
-			return err
-		}
-		to.files[i], c.lastStaged[i] = p, p
-	}
-	return nil
-}
-
-func (c releaseClient) listStaged(from staged) error {
-	o := c.begin("list-staged "+from.path, "", func(s *dirState) []string { return []string{s.remaining(from).String()} })
-	files, err := c.n.list(from.path)
-	return c.end(o, c.contentOf(from.path, files).String(), err)
-}
-
-// publishAny publishes the plain files, a directory of its own, or a managed staging directory.
-func (c releaseClient) publishAny() error {
-	switch c.world.Rand().IntN(4) {
-	case 0:
-		return c.publish(staged{}, forever)
-	case 1:
-		return c.publishManaged(0)
-	}
-	from := staged{path: c.privateDir()}
-	err := c.stage(&from)
-	if err == nil {
-		if err = c.publish(from, forever); c.transient(err) {
-			return err // the request may still take effect
-		}
-		err = c.listStaged(from)
-	}
-	return cmp.Or(err, c.removeAll(from.path))
-}
-
-// publishManaged waits between staging and publishing. It leaves the directory to expire if it is not published.
-func (c releaseClient) publishManaged(wait time.Duration) (err error) {
-	var from staged
-	expires := c.now() + uploadExpiry - clockGrain
-	if from.path, err = c.service.Stage(c.n.ctx, c.dir); err != nil {
-		return err
-	}
-	if err := c.stage(&from); err != nil {
-		return err
-	}
-	c.n.Sleep(c.n.ctx, wait)
-	return c.publish(from, expires)
-}
-
-// publish sends one publication, and sometimes repeats it. The staging directory does not expire before a time.
-func (c releaseClient) publish(from staged, expires time.Duration) (unknown error) {
-	ifCurrent, condition := c.anyCondition()
-	p := releases.Publication{Directory: c.dir, Name: c.anyRef(), From: from.path, IfCurrent: ifCurrent, Keep: c.oneIn(8)}
-	if p.Name == model.LatestRelease || !c.oneIn(4) {
-		c.names++
-		p.Name = fmt.Sprint("step-", c.names)
-	}
-	what := fmt.Sprintf("publish %s from %q%v%s keep=%v", p.Name, from.path, from.files, condition, p.Keep)
-	for range 3 {
-		o := c.begin(what, p.Name, func(s *dirState) []string { return s.publish(p.Name, from, ifCurrent, p.Keep) })
-		r, err := c.service.Publish(c.n.ctx, p)
-		switch err = c.end(o, summaryOf(r), err); {
-		case o.result == model.ReasonNoStaging && c.now() >= expires:
-			c.forget(o, "staging directory ended")
-			return unknown
-		case c.transient(err):
-			unknown = err
-		case !c.oneIn(3):
-			return unknown
-		}
-		c.pause(time.Second)
-		c.a.count("repeat")
-	}
-	return unknown
-}
-
-// administer activates, deletes or marks a release.
-func (c releaseClient) administer() error {
-	ref := c.anyRef()
-	switch c.world.Rand().IntN(5) {
-	case 0, 1:
-		ifCurrent, condition := c.anyCondition()
-		o := c.begin("activate "+ref+condition, ref, func(s *dirState) []string { return s.activate(ref, ifCurrent) })
-		r, err := c.service.Activate(c.n.ctx, c.dir, ref, ifCurrent)
-		return c.end(o, summaryOf(r), err)
-	case 2:
-		keep := c.oneIn(2)
-		o := c.begin(fmt.Sprint("keep ", ref, " ", keep), ref, func(s *dirState) []string { return s.setKeep(ref, keep) })
-		r, err := c.service.SetKeep(c.n.ctx, c.dir, ref, keep)
-		return c.end(o, summaryOf(r), err)
-	}
-	return c.remove(ref)
-}
-
-func (c releaseClient) remove(ref string) error {
-	o := c.begin("delete "+ref, ref, func(s *dirState) []string { return s.remove(ref) })
-	return c.end(o, resultOK, c.service.Delete(c.n.ctx, c.dir, ref))
 }

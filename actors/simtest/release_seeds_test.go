@@ -107,7 +107,8 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 		}
 		_, err := c.n.edge.SetLifecycle(c.n.ctx, &messages.SetLifecycle{
 			Tenant: clientTenant, Prefix: w.dir, Rules: []*messages.LifecycleRule{{
-				Prefix: w.dir, KeepReleases: uint32(w.keepReleases), KeepVersionsSeconds: new(wholeSeconds(w.dirs[0].keep)),
+				Prefix: w.dir, KeepReleases: uint32(w.keepReleases),
+				KeepVersionsSeconds: new(wholeSeconds(w.dirs[0].keep)),
 			}},
 		})
 		return err
