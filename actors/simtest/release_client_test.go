@@ -23,8 +23,18 @@ func (c releaseClient) oneIn(n int) bool { return c.world.Rand().IntN(n) == 0 }
 
 func (c releaseClient) pause(longest time.Duration) { c.n.Sleep(c.n.ctx, c.a.duration(0, longest)) }
 
-// begin adds a request to the history. Its outcome is unknown until end is called.
+// untilRace returns the time until the next of the moments at which requests and faults meet.
+func (w *releaseSeed) untilRace() time.Duration {
+	const every = 400 * time.Millisecond
+	return every - w.now()%every + w.a.duration(0, 3*time.Millisecond)
+}
+
+// begin adds a request to the history. Its outcome is unknown until end is called. Half of the requests wait for a race
+// first, because a request takes only milliseconds.
 func (c releaseClient) begin(what, ref string, spec func(*dirState) []string) *releaseOp {
+	if !c.stopped && c.oneIn(2) {
+		c.n.Sleep(c.n.ctx, c.untilRace())
+	}
 	c.ticks++
 	o := &releaseOp{what: what, at: c.now(), call: c.ticks, ref: ref, spec: spec}
 	c.history = append(c.history, o)
@@ -72,12 +82,15 @@ func summaryOf(r *messages.Release) string {
 	return summarize(r.GetName(), r.GetFiles(), r.GetSizeBytes())
 }
 
-// anyRef draws "latest" or a recent name, which may not exist.
+// anyRef draws "latest", a name from the last listing, or a recent name, which may not exist.
 func (c releaseClient) anyRef() string {
 	if c.oneIn(4) {
 		return model.LatestRelease
 	}
-	return fmt.Sprint("step-", c.names-c.world.Rand().IntN(5))
+	if len(c.lastListed) > 0 && !c.oneIn(3) {
+		return c.lastListed[c.world.Rand().IntN(len(c.lastListed))].Name
+	}
+	return fmt.Sprint("step-", c.names-c.world.Rand().IntN(3))
 }
 
 // anyCondition draws an if_current.
@@ -123,13 +136,16 @@ func (c releaseClient) listReleases() ([]*messages.Release, error) {
 			c.lastCurrent = r.Name
 		}
 	}
-	if c.end(o, fmt.Sprint(lines), err) != nil && o.result == "" {
-		c.forget(o, "listing failed")
-	}
-	return all, err
+	c.lastListed = all
+	return all, c.end(o, fmt.Sprint(lines), err)
 }
 
-func (c releaseClient) anyPayload() *payload { return c.newPayload(100 + c.world.Rand().IntN(8<<10)) }
+// anyPayload returns new content that has not been written yet.
+func (c releaseClient) anyPayload() *payload {
+	p := c.newPayload(100 + c.world.Rand().IntN(8<<10))
+	p.writes = 0
+	return p
+}
 
 // writePlain stores or deletes a plain file, or renames a directory into or out of the plain one.
 func (c releaseClient) writePlain() error {
@@ -146,6 +162,7 @@ func (c releaseClient) writePlain() error {
 		return c.moveOut()
 	}
 	p := c.anyPayload()
+	p.writes++
 	o := c.begin(fmt.Sprintf("put %s=%08x", path, p.crc), "", func(s *dirState) []string { return s.write(i, p) })
 	_, err := c.n.putBytes(model.PutRequest{Path: path}, p.body)
 	return c.end(o, resultOK, err)
@@ -158,8 +175,8 @@ func (c releaseClient) privateDir() string {
 }
 
 func (c releaseClient) moveIn() error {
-	from := staged{path: c.privateDir()}
-	if err := c.stage(&from); err != nil {
+	from := staged{c.privateDir(), c.anyContent()}
+	if err := c.stage(from); err != nil {
 		return err
 	}
 	o := c.begin(fmt.Sprint("move-in ", from.path, from.files), "",

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,6 +117,7 @@ func (s *dirState) publish(name string, from staged, ifCurrent *string, keep boo
 	}
 	empty := files == dirContent{}
 	if existing != nil && (existing.files == files || empty && from.path != "" && existing.from == from.path) {
+		existing.from = cmp.Or(from.path, existing.from)
 		s.consume(from)
 		return []string{existing.summary()}
 	}
@@ -148,6 +150,16 @@ func (s *dirState) with(ref string, f func(*modelRelease) []string) []string {
 // read allows the summary, and the summary with the files for a client that has listed them.
 func (s *dirState) read(ref string) []string {
 	return s.with(ref, func(r *modelRelease) []string { return []string{r.summary(), r.summary() + r.files.String()} })
+}
+
+// get reads one file of a release.
+func (s *dirState) get(ref string, file int) []string {
+	return s.with(ref, func(r *modelRelease) []string {
+		if r.files[file] == nil {
+			return []string{string(model.CodeNotFound)}
+		}
+		return []string{fmt.Sprintf("%s %08x", r.summary(), r.files[file].crc)}
+	})
 }
 
 func (s *dirState) activate(ref string, ifCurrent *string) []string {
@@ -194,7 +206,7 @@ func (s *dirState) list() []string {
 // write stores a plain file, or deletes it if p is nil.
 func (s *dirState) write(file int, p *payload) []string {
 	if p == nil && s.plain[file] == nil {
-		return []string{string(model.CodeNotFound)}
+		return []string{"no_file"}
 	}
 	s.plain[file] = p
 	return []string{resultOK}

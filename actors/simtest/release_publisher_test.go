@@ -9,24 +9,49 @@ import (
 	"tiercel/internal/releases"
 )
 
-// stage fills a directory with at least one file. Some files have the content that was last staged at their path.
-func (c releaseClient) stage(to *staged) error {
-	for i, path := range releasePaths {
-		p := c.lastStaged[i]
-		switch {
-		case i != 1 && c.oneIn(3):
+// anyContent draws at least one file. Some files are those of the last publication.
+func (c releaseClient) anyContent() (files dirContent) {
+	for i := range files {
+		if i != 1 && c.oneIn(3) {
 			continue
-		case p != nil && c.oneIn(3):
-			p.writes++
-		default:
-			p = c.anyPayload()
 		}
-		if _, err := c.n.putBytes(model.PutRequest{Path: to.path + path}, p.body); err != nil {
+		if files[i] = c.lastJob.files[i]; files[i] == nil || !c.oneIn(3) {
+			files[i] = c.anyPayload()
+		}
+	}
+	return files
+}
+
+func (c releaseClient) stage(to staged) error {
+	for i, p := range to.files {
+		if p == nil {
+			continue
+		}
+		p.writes++
+		if _, err := c.n.putBytes(model.PutRequest{Path: to.path + releasePaths[i]}, p.body); err != nil {
 			return err
 		}
-		to.files[i], c.lastStaged[i] = p, p
 	}
 	return nil
+}
+
+// publication is a name with the files that a client stages for it.
+type publication struct {
+	name  string
+	files dirContent
+}
+
+// anyJob draws a new name, a name that was used before, or the whole last publication.
+func (c releaseClient) anyJob() publication {
+	if c.lastJob.name != "" && c.oneIn(5) {
+		return c.lastJob
+	}
+	c.lastJob = publication{c.anyRef(), c.anyContent()}
+	if c.lastJob.name == model.LatestRelease || !c.oneIn(4) {
+		c.names++
+		c.lastJob.name = fmt.Sprint("step-", c.names)
+	}
+	return c.lastJob
 }
 
 func (c releaseClient) listStaged(from staged) error {
@@ -40,14 +65,15 @@ func (c releaseClient) listStaged(from staged) error {
 func (c releaseClient) publishAny() error {
 	switch c.world.Rand().IntN(4) {
 	case 0:
-		return c.publish(staged{}, forever)
+		return c.publish(c.anyJob().name, staged{}, forever)
 	case 1:
 		return c.publishManaged(0)
 	}
-	from := staged{path: c.privateDir()}
-	err := c.stage(&from)
+	job := c.anyJob()
+	from := staged{c.privateDir(), job.files}
+	err := c.stage(from)
 	if err == nil {
-		if err = c.publish(from, forever); c.transient(err) {
+		if err = c.publish(job.name, from, forever); c.transient(err) {
 			return err // the request may still take effect
 		}
 		err = c.listStaged(from)
@@ -57,28 +83,23 @@ func (c releaseClient) publishAny() error {
 
 // publishManaged waits between staging and publishing. It leaves the directory to expire if it is not published.
 func (c releaseClient) publishManaged(wait time.Duration) (err error) {
-	var from staged
+	job := c.anyJob()
+	from := staged{files: job.files}
 	expires := c.now() + uploadExpiry - clockGrain
 	if from.path, err = c.service.Stage(c.n.ctx, c.dir); err != nil {
 		return err
 	}
-	if err := c.stage(&from); err != nil {
+	if err := c.stage(from); err != nil {
 		return err
 	}
 	c.n.Sleep(c.n.ctx, wait)
-	return c.publish(from, expires)
+	return c.publish(job.name, from, expires)
 }
 
 // publish sends one publication, and sometimes repeats it. The staging directory does not expire before a time.
-func (c releaseClient) publish(from staged, expires time.Duration) (unknown error) {
+func (c releaseClient) publish(name string, from staged, expires time.Duration) (unknown error) {
 	ifCurrent, condition := c.anyCondition()
-	p := releases.Publication{
-		Directory: c.dir, Name: c.anyRef(), From: from.path, IfCurrent: ifCurrent, Keep: c.oneIn(8),
-	}
-	if p.Name == model.LatestRelease || !c.oneIn(4) {
-		c.names++
-		p.Name = fmt.Sprint("step-", c.names)
-	}
+	p := releases.Publication{Directory: c.dir, Name: name, From: from.path, IfCurrent: ifCurrent, Keep: c.oneIn(8)}
 	what := fmt.Sprintf("publish %s from %q%v%s keep=%v", p.Name, from.path, from.files, condition, p.Keep)
 	for range 3 {
 		o := c.begin(what, p.Name, func(s *dirState) []string { return s.publish(p.Name, from, ifCurrent, p.Keep) })

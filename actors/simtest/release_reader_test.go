@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"time"
 
@@ -114,22 +115,42 @@ func (d *download) list() (files []*messages.ListedFile, _ error) {
 	}
 }
 
-// read reads a listed file by the release's id, as a GET does.
 func (d *download) read(f *messages.ListedFile) error {
-	return d.service.Read(d.n.ctx, f.Path, d.release.Id, func(_ *messages.Release, stored string) error {
-		found, err := d.n.edge.Stat(d.n.ctx, clientTenant, stored, true)
+	_, body, err := d.getFile(f.Path, d.release.Id)
+	if err == nil && !bytes.Equal(body, d.model.payloads[f.Row.Crc32C].body) {
+		d.a.violate("%s of the release %s has other bytes than its listing says", f.Path, d.release.Name)
+	}
+	return err
+}
+
+// getFile reads a file of a release, as a GET does.
+func (c releaseClient) getFile(path, ref string) (from *messages.Release, body []byte, err error) {
+	err = c.service.Read(c.n.ctx, path, ref, func(r *messages.Release, stored string) error {
+		found, err := c.n.edge.Stat(c.n.ctx, clientTenant, stored, true)
 		if err != nil {
 			return err
 		}
-		content, err := d.n.edge.Content(d.n.ctx, clientTenant, stored, found.Row, 0, found.Row.SizeBytes)
+		content, err := c.n.edge.Content(c.n.ctx, clientTenant, stored, found.Row, 0, found.Row.SizeBytes)
 		if err != nil {
 			return err
 		}
 		defer content.Close()
-		body, err := io.ReadAll(content)
-		if err == nil && !bytes.Equal(body, d.model.payloads[f.Row.Crc32C].body) {
-			d.a.violate("%s of the release %s has other bytes than its listing says", f.Path, d.release.Name)
-		}
+		from = r
+		body, err = io.ReadAll(content)
 		return err
 	})
+	return from, body, err
+}
+
+// getAny reads one file by the name of a release.
+func (c releaseClient) getAny() error {
+	ref, i := c.anyRef(), c.world.Rand().IntN(len(releasePaths))
+	o := c.begin(fmt.Sprint("get ", releasePaths[i], " of ", ref), ref,
+		func(s *dirState) []string { return s.get(ref, i) })
+	r, body, err := c.getFile(c.dir+releasePaths[i], ref)
+	if model.ReasonOf(err) == "source_changed" { // the release was deleted after the response had begun
+		c.forget(o, "get broken")
+		return err
+	}
+	return c.end(o, fmt.Sprintf("%s %08x", summaryOf(r), crcOf(body)), err)
 }

@@ -27,7 +27,8 @@ type releaseSeed struct {
 	ticks       int // counts calls and returns
 	names       int // of the newest name, "step-N"
 	lastCurrent string
-	lastStaged  dirContent
+	lastListed []*messages.Release
+	lastJob publication
 }
 
 func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
@@ -47,7 +48,8 @@ func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
 	if oneIn(3) {
 		w.quota = 80 << 10
 	}
-	t.Logf("%v\nkeep_releases %d, quota %d", on, w.keepReleases, w.quota)
+	t.Logf("%d nodes, %s, versioned %v, keep_releases %d, quota %d, upgrade %v, faults %v",
+		on.nodes, w.dir, dir.versioned, w.keepReleases, w.quota, on.upgrade, on.faults)
 	w.spaceSeed = &spaceSeed{spaceWorld: newSpaceWorld(t, on.spaceParams), on: on}
 	w.model.files = nil // the history replaces the reference model of single files
 	return w
@@ -72,11 +74,12 @@ func (w *releaseSeed) startClients() {
 		w.repeat(longestPause, func(then func(error)) { w.call(w.as(f), then) })
 	}
 	for _, longestPause := range []time.Duration{100 * time.Millisecond, 2 * time.Second} {
-		client(2*time.Second, releaseClient.publishAny)
+		client(time.Second, releaseClient.publishAny)
+		client(2*time.Second, releaseClient.administer)
 		client(2*time.Second, releaseClient.writePlain)
 		client(time.Second, func(c releaseClient) error { return c.download(c.anyRef(), c.oneIn(2), longestPause) })
 	}
-	client(time.Second, releaseClient.administer)
+	client(500*time.Millisecond, releaseClient.getAny)
 	client(time.Second, func(c releaseClient) error { return c.download(model.LatestRelease, c.oneIn(2), time.Second) })
 	client(500*time.Millisecond, func(c releaseClient) error {
 		_, err := c.listReleases()
@@ -93,6 +96,13 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 	w.startClients()
 	if w.on.faults {
 		w.startFaults()
+		w.repeat(spaceHorizon, func(then func(error)) {
+			w.world.At(w.untilRace()+w.a.duration(0, 5*time.Millisecond), func() {
+				w.a.troubled = true
+				w.a.crash(w.a.masterOrAny(), w.on.powerLoss)
+				then(nil)
+			})
+		})
 	}
 	if w.on.wrongClocks {
 		w.startWrongClocks()
@@ -197,10 +207,10 @@ func TestReleaseSeeds(t *testing.T) {
 		return // too few to meet everything for certain
 	}
 	for _, what := range []string{
-		"publish", "repeat", "activate", "delete", "keep", "move-in", "move-out", "read", "broken-download",
+		"publish", "repeat", "activate", "delete", "keep", "move-in", "move-out", "get", "broken-download",
 		"download of a deleted release", "lease abandoned", "staging directory ended", "quota exceeded",
 		model.ReasonIfCurrent, model.ReasonReleaseExists, "upgrade", "rejected before the upgrade", "master killed",
-		"volume dropped",
+		"outcome unknown", "volume dropped",
 	} {
 		assert.NotZero(t, fired[what], "never seen: %s", what)
 	}
