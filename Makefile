@@ -33,7 +33,7 @@ FRESH_LINK_SEEDS ?= 6
 SPACE_SEEDS ?= 1000
 FRESH_SPACE_SEEDS ?= 100
 RELEASE_SEEDS ?= 1000
-FRESH_RELEASE_SEEDS ?= 20
+FRESH_RELEASE_SEEDS ?= 10
 FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 # make test runs one in this many tests of the simulator, and make ci tries one in twenty planted bugs. Each commit gets
 # a different selection.

@@ -56,9 +56,7 @@ func (c releaseClient) end(o *releaseOp, result string, err error) error {
 	case code == model.CodeNotFound || code == model.CodeConflict || code == model.CodePreconditionFailed:
 		o.ret, o.result = c.ticks, cmp.Or(model.ReasonOf(err), string(code))
 		c.a.count(o.result)
-	case c.transient(err):
-		c.a.count("outcome unknown")
-	default:
+	case !c.transient(err):
 		c.a.violate("%s has failed: %v", o.what, err)
 	}
 	return err

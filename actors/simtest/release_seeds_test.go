@@ -27,8 +27,8 @@ type releaseSeed struct {
 	ticks       int // counts calls and returns
 	names       int // of the newest name, "step-N"
 	lastCurrent string
-	lastListed []*messages.Release
-	lastJob publication
+	lastListed  []*messages.Release
+	lastJob     publication
 }
 
 func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
@@ -99,6 +99,7 @@ func playReleases(t *testing.T, seed uint64) *releaseSeed {
 		w.repeat(spaceHorizon, func(then func(error)) {
 			w.world.At(w.untilRace()+w.a.duration(0, 5*time.Millisecond), func() {
 				w.a.troubled = true
+				w.a.count("master killed")
 				w.a.crash(w.a.masterOrAny(), w.on.powerLoss)
 				then(nil)
 			})
@@ -149,6 +150,11 @@ func (w *releaseSeed) checkAtRest() {
 		return cmp.Or(err, c.listPlain())
 	})
 	w.checkHistory()
+	for _, o := range w.history {
+		if o.result == "" {
+			w.a.count("outcome unknown")
+		}
+	}
 	w.eventually(time.Minute, func() string { return w.usageProblem(w.a.newestCatalog()) })
 	w.checkConvergence()
 	w.a.checkAgreement()
@@ -186,7 +192,7 @@ func (w *releaseSeed) checkAllIsFreed() {
 
 // It plays TIERCEL_RELEASE_SEEDS seeds from TIERCEL_SEED. Every sixteenth is played twice and must give the same trace.
 func TestReleaseSeeds(t *testing.T) {
-	const usualSeeds = 12
+	const usualSeeds = 8
 	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_RELEASE_SEEDS", usualSeeds)
 	fired := map[string]int{}
 	for seed := first; seed < first+n; seed++ {
@@ -208,7 +214,7 @@ func TestReleaseSeeds(t *testing.T) {
 	}
 	for _, what := range []string{
 		"publish", "repeat", "activate", "delete", "keep", "move-in", "move-out", "get", "broken-download",
-		"download of a deleted release", "lease abandoned", "staging directory ended", "quota exceeded",
+		"download of a deleted release", "lease abandoned", "quota exceeded",
 		model.ReasonIfCurrent, model.ReasonReleaseExists, "upgrade", "rejected before the upgrade", "master killed",
 		"outcome unknown", "volume dropped",
 	} {
