@@ -127,18 +127,20 @@ func (s *releaseSearch) recent(last *releaseOp) string {
 	return strings.Join(lines[max(0, len(lines)-20):], "\n")
 }
 
-// usageProblem compares the tenant's usage with its current files, or returns "". A content counts once for each path,
-// however many releases have it. It may count again for each time that a client has stored it again.
+// usageProblem compares the tenant's usage with its current files, or returns "". A content counts at least once. It
+// counts at most once for each path and for each time that a client has stored it, however many releases have it.
 func (w *releaseSeed) usageProblem(c *rules.Catalog) string {
 	var least, most int64
-	seen := map[string]bool{}
+	contents, paths := map[*payload]bool{}, map[string]bool{}
 	for _, f := range storedRows(c) {
-		key := fmt.Sprint(release.UserPath(f.Path), f.Row.Crc32C)
-		least, most = least+int64(f.Row.ChargedMetaBytes), most+int64(f.Row.ChargedMetaBytes)
-		if size := int64(f.Row.SizeBytes); size > 0 && !seen[key] {
-			seen[key] = true
-			least, most = least+size, most+size*int64(w.model.payloads[f.Row.Crc32C].writes)
+		p, key := w.model.payloads[f.Row.Crc32C], fmt.Sprint(release.UserPath(f.Path), " ", f.Row.Crc32C)
+		if p != nil && !contents[p] {
+			least += int64(len(p.body))
 		}
+		if p != nil && !paths[key] {
+			most += int64(len(p.body) * p.writes)
+		}
+		contents[p], paths[key] = true, true
 	}
 	if row, _ := c.Tenant(clientTenant); row.GetUsedBytes() < least || row.GetUsedBytes() > most {
 		return fmt.Sprintf("the quota counts %d bytes, and the distinct files have %d to %d",

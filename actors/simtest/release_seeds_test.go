@@ -85,6 +85,15 @@ func (w *releaseSeed) startClients() {
 		_, err := c.listReleases()
 		return cmp.Or(err, c.listPlain())
 	})
+	client(time.Second, func(c releaseClient) error {
+		// Old versions count, too, so a versioned directory is checked only after they have expired.
+		if newest := c.a.newestCatalog(); newest != nil && !c.dirs[0].versioned {
+			if problem := c.usageProblem(newest); problem != "" {
+				c.a.violate("%s", problem)
+			}
+		}
+		return nil
+	})
 	client(10*time.Second, func(c releaseClient) error {
 		return c.publishManaged(uploadExpiry + c.a.duration(-time.Second, 2*time.Second))
 	})
