@@ -230,3 +230,36 @@ func TestReleaseSeeds(t *testing.T) {
 		assert.NotZero(t, fired[what], "never seen: %s", what)
 	}
 }
+
+func TestStory_AMasterThatIsCutOffDoesNotReturnAnOldRelease(t *testing.T) {
+	w := newReleaseSeed(t, 3)
+	require.True(t, w.nodes == 3 && !w.upgrade, "choose another seed")
+	w.stopped, w.a.troubled = true, true
+	on := func(h *host, f func(releaseClient) error) error {
+		return w.await(func(then func(error)) { w.a.nodes[h].Go(func() { then(w.as(f)(w.a.nodes[h])) }) })
+	}
+	publish := func(name string) func(releaseClient) error {
+		return func(c releaseClient) error {
+			from := staged{c.privateDir(), c.anyContent()}
+			if err := c.stage(from); err != nil {
+				return err
+			}
+			o := c.begin("publish "+name, name, func(s *dirState) []string { return s.publish(name, from, nil, false) })
+			r, err := c.service.Publish(c.n.ctx, releases.Publication{Directory: c.dir, Name: name, From: from.path})
+			return c.end(o, summaryOf(r), err)
+		}
+	}
+	old := w.a.master()
+	require.NoError(t, on(old, publish("old")))
+	var pairs [][2]*host
+	for _, h := range w.a.hosts {
+		if h != old {
+			pairs = append(pairs, [2]*host{old, h}, [2]*host{h, old})
+		}
+	}
+	w.a.cutFor(pairs, 40*time.Second)
+	w.eventually(20*time.Second, func() string { return problemOf(on(pairs[0][1], publish("new"))) })
+	err := on(old, func(c releaseClient) error { _, err := c.listReleases(); return err })
+	w.checkHistory()
+	require.Error(t, err)
+}

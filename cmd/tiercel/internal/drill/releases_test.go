@@ -81,22 +81,22 @@ func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *te
 		}
 	}
 
-	// A disk may hold the kept steps, the staged one, one that is being loaded, and for each kill one whose lease the
-	// loader never received. Compaction leaves up to half as much again.
-	const boundSteps = (keptSteps + 2 + 2) * 3 / 2
-	d.await("twice as many steps as the bound", func() bool { return d.published.Load() >= 2*boundSteps })
+	// Compaction works in passes, so disk use rises and falls while steps are published.
 	for _, s := range sites {
-		d.await("bounded disk use in "+s.name, func() bool {
-			return volumeBytes(s.Cluster) <= int64(len(s.Nodes))*boundSteps*stepBytes
+		d.await("space that is freed during the training in "+s.name, func() bool {
+			return s.stepsOnDisk() < d.published.Load()*3/4
 		})
 	}
 	stop()
+	// A disk may hold the kept steps, and for each kill one whose lease the loader never received. Compaction leaves up
+	// to half as much again.
+	const boundSteps = (keptSteps + 2) * 3 / 2
 	last := d.published.Load()
 	kept := fmt.Sprintf("step-%d step-%d step-%d", last, last-1, last-2)
 	for _, s := range sites {
 		d.await(kept+" in "+s.name, func() bool { return strings.Join(s.releases(), " ") == kept })
-		t.Logf("%s: %d loads; %d MiB on disk after %d steps of %d MiB in three copies",
-			s.name, s.loads.Load(), volumeBytes(s.Cluster)>>20, last, stepBytes>>20)
+		d.await("bounded disk use in "+s.name, func() bool { return s.stepsOnDisk() <= boundSteps })
+		t.Logf("%s: %d loads; each disk holds %d of %d steps", s.name, s.loads.Load(), s.stepsOnDisk(), last)
 	}
 }
 
@@ -125,7 +125,7 @@ func shard(step int64, rank, i int) (name string, content []byte) {
 }
 
 func (d *training) train() {
-	pace := time.NewTicker(700 * time.Millisecond)
+	pace := time.NewTicker(500 * time.Millisecond)
 	defer pace.Stop()
 	for step := int64(1); !d.stopped.Load() && assert.NoError(d.t, d.save(step), "step %d", step); step++ {
 		d.published.Store(step)
@@ -201,6 +201,11 @@ func completeStep(dir string) (step int64, err error) {
 		return 0, fmt.Errorf("step %d has other files: %v", step, all)
 	}
 	return step, nil
+}
+
+// stepsOnDisk returns the average disk use of a node, in checkpoints.
+func (s *trainingSite) stepsOnDisk() int64 {
+	return volumeBytes(s.Cluster) / int64(len(s.Nodes)) / stepBytes
 }
 
 func (s *trainingSite) servers() (urls []string) {
