@@ -16,12 +16,15 @@ import (
 	"tiercel/internal/loadgen"
 )
 
-const modelDir = "/models/llm"
+const (
+	modelDir = "/models/llm"
+	localDir = "llm" // a loader creates it in its working directory
+)
 
 // loader is one way to download the model, with its results.
 type loader struct {
 	name     string
-	commands [][]string // run concurrently, in the target directory
+	commands [][]string // run concurrently
 	seconds  []float64  // of each round
 	peak     int64      // bytes, summed over the commands
 }
@@ -35,17 +38,17 @@ func (b *releaseBench) loaders(s *server) ([]*loader, error) {
 	curl, url := &loader{name: fmt.Sprintf("%d × curl", b.shards)}, "http://"+s.http
 	for i := range b.shards {
 		curl.commands = append(curl.commands, []string{
-			"curl", "--silent", "--show-error", "--fail", "--output", shardName(i),
+			"curl", "--silent", "--show-error", "--fail", "--create-dirs", "--output", localDir + "/" + shardName(i),
 			url + filesRoute + modelDir + "/" + shardName(i),
 		})
 	}
 	pythonPath, err := filepath.Abs(b.pythonPath)
 	script := fmt.Sprintf("import sys; sys.path.insert(0, %q); import tiercel; "+
-		"tiercel.Client(%q).download_release(%q, '.')", pythonPath, url, modelDir)
+		"tiercel.Client(%q).download_release(%q, %q)", pythonPath, url, modelDir, localDir)
 	return []*loader{
 		curl,
 		{name: "tiercel get", commands: [][]string{
-			{binary, "get", modelDir, ".", "--release", "latest", "--server", url, "--quiet"},
+			{binary, "get", modelDir, localDir, "--release", "latest", "--server", url, "--quiet"},
 		}},
 		{name: "download_release", commands: [][]string{{b.python, "-c", script}}},
 	}, err
@@ -71,7 +74,7 @@ func (b *releaseBench) loading(ctx context.Context, s *server) error {
 			if err := l.load(ctx, dir); err != nil {
 				return err
 			}
-			return verifyShards(dir, b.shards, shardBytes)
+			return verifyShards(filepath.Join(dir, localDir), b.shards, shardBytes)
 		}); err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}

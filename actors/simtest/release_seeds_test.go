@@ -249,6 +249,7 @@ func TestStory_AMasterThatIsCutOffDoesNotReturnAnOldRelease(t *testing.T) {
 			return c.end(o, summaryOf(r), err)
 		}
 	}
+	w.run(5 * time.Second) // all nodes become voters
 	old := w.a.master()
 	require.NoError(t, on(old, publish("old")))
 	var pairs [][2]*host
