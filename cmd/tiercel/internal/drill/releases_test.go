@@ -71,14 +71,18 @@ func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *te
 		work.Go(func() { d.keepLoading(s) })
 	}
 	d.awaitProgress()
-	for _, s := range sites {
-		master := masterOf(t, s.Cluster)
-		for _, n := range []*procs.Node{master, s.Nodes[rand.IntN(len(s.Nodes))]} {
+	for _, victims := range [][]*procs.Node{
+		{masterOf(t, d.east.Cluster), masterOf(t, d.west.Cluster)},
+		{d.east.Nodes[rand.IntN(3)], d.west.Nodes[rand.IntN(3)]},
+	} {
+		for _, n := range victims {
 			n.Kill()
 			require.NoError(t, n.Start())
-			require.NoError(t, s.WaitFormed(procs.Timeout))
-			d.awaitProgress()
 		}
+		for _, s := range sites {
+			require.NoError(t, s.WaitFormed(procs.Timeout))
+		}
+		d.awaitProgress()
 	}
 
 	// Compaction works in passes, so disk use rises and falls while steps are published.
