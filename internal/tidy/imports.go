@@ -56,7 +56,7 @@ var layers = []layer{
 		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime", "internal/traces"},
 		outside: anyModule,
 	},
-	{dir: "actors/simtest", may: allActors, outside: anyModule},
+	{dir: "actors/simtest", may: append([]string{"internal/releases"}, allActors...), outside: anyModule},
 	{dir: "actors/edge", may: append([]string{"internal/credit"}, allActors...), outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
 	{
