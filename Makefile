@@ -149,7 +149,8 @@ race-if-possible:
 	fi
 
 sim:
-	TIERCEL_SEEDS=$(SEEDS) TIERCEL_SEED=$(SEED) go test -count=1 -timeout 120m $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) -run 'TestSeeds' ./actors/simtest
+	TIERCEL_SEEDS=$(SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) -run 'TestSeeds' ./actors/simtest
 
 # Clusters of 2 to 20 nodes: slower, so fewer.
 sim-cluster:
@@ -294,7 +295,7 @@ ML_TESTS ?= tests/ml
 ml: ml-env
 	@if [ -x $(ML_ENV)/bin/pytest ]; then \
 		$(MAKE) --no-print-directory build && cd clients/python && \
-			TIERCEL_BIN=$(CURDIR)/bin/tiercel TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
+			TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
 			$(ML_ENV)/bin/pytest -q -p no:cacheprovider $(ML_TESTS); \
 	else \
 		echo "AI tools: NOT RUN, they need micromamba and the conda-forge packages of .ci/ml.txt"; \

@@ -6,6 +6,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -21,11 +22,11 @@ type entry struct {
 }
 
 func fileEntry(path string, row *messages.FileRow) entry {
-	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: objectID(path, row)}
+	return entry{Type: "file", Path: path, Size: row.GetSizeBytes(), OID: releases.ContentID(row)}
 }
 
 func directoryEntry(r *messages.Release, path string) entry {
-	return entry{Type: "directory", Path: path, OID: objectID(r.Id+"/"+path, nil)}
+	return entry{Type: "directory", Path: path, OID: r.Id}
 }
 
 // sendTree answers with one page of a directory. The link to the next page names the release by its id.

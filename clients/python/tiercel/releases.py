@@ -124,13 +124,14 @@ class Releases:
     def lease(self, directory: str, release: str = "latest", *, seconds: int = 600) -> Iterator[Release]:
         """Resolves a release, and keeps it readable by its `id` during the `with` block, even if it is deleted.
 
+        If `directory` has no such release, the nearest directory above it that has one is used.
         A thread renews the lease. If this process dies, the lease expires after `seconds`.
         """
         granted = self._calls.json("POST", "/releases/leases", _request(directory, release, seconds=seconds))
         held, ended = Release.of(granted["release"]), threading.Event()
 
         def renew() -> None:
-            request = _request(directory, held.id, lease=granted["lease"], seconds=seconds)
+            request = _request(held.directory, held.id, lease=granted["lease"], seconds=seconds)
             while not ended.wait(granted["seconds"] / 4):
                 with contextlib.suppress(TiercelError):  # if the lease is lost, reads report the missing release
                     self._calls.json("POST", "/releases/leases", request)
@@ -140,7 +141,7 @@ class Releases:
             yield held
         finally:
             ended.set()
-            self._give_up("/releases/leases", directory=directory, id=held.id, lease=granted["lease"])
+            self._give_up("/releases/leases", directory=held.directory, id=held.id, lease=granted["lease"])
 
     def download_release(
         self, directory: str, local: Union[str, "os.PathLike[str]"], release: str = "latest", *, threads: int = 8
@@ -152,6 +153,8 @@ class Releases:
         those of this release and of an earlier download.
         """
         with self.lease(directory, release) as held:
+            if held.directory != directory.rstrip("/") + "/":
+                raise NotFound(f"{directory} has no release {release}; did you mean {held.directory}?")
             _checkout.checkout(self._calls, held, os.fspath(local), threads)
         return held
 
