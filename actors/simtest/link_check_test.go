@@ -100,6 +100,9 @@ func (s *site) checkStamp(e *edit, stamp *messages.LinkStamp) {
 	}
 }
 
+// conflictsOf returns where the conflicts of a directory are kept.
+func conflictsOf(dir string) string { return link.ConflictsDir(linkName) + dir[1:] }
+
 // originalPath returns the linked path of a file, which may be kept as a conflict.
 func originalPath(path string) string {
 	path, _, _ = strings.Cut(path[strings.Index(path, linkedDir):], "~")
@@ -153,12 +156,15 @@ func (w *twoSites) converge() (files, conflicts []*edit) {
 	others, otherTiers := w.b.contents(linkedDir)
 	require.True(w.t, slices.Equal(files, others) && slices.Equal(tiers, otherTiers), "the sites differ:\n%v\n%v",
 		files, others)
+	if w.params.releases {
+		require.Equal(w.t, w.a.releaseState(), w.b.releaseState(), "the sites have different releases")
+	}
 	w.world.Run(time.Second) // a lane may still be sending what another one has sent
 	work := w.wan.work
 	w.world.Run(link.ReportEvery)
 	require.Equal(w.t, work, w.wan.work, "the link is not silent")
 	for _, s := range w.sites() {
-		kept, _ := s.contents(link.ConflictsDir(linkName))
+		kept, _ := s.contents(conflictsOf(linkedDir))
 		conflicts = append(conflicts, kept...)
 		s.checkAgreement()
 	}
