@@ -5,10 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/internal/credit"
 	"tiercel/messages"
 )
 
@@ -27,12 +25,22 @@ func (largeStore) MoveDirectory(context.Context, *messages.MoveDirectory) (*mess
 	return &messages.CommandResult{}, nil
 }
 
+// heldTurns has one turn for each owner. A wait for it times out at once.
+type heldTurns map[string]bool
+
+func (h heldTurns) Wait(_ context.Context, owner string, _ int64) error {
+	if h[owner] {
+		return context.DeadlineExceeded
+	}
+	h[owner] = true
+	return nil
+}
+
+func (h heldTurns) Release(owner string, _ int64) { delete(h, owner) }
+
 func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
-	turns := Turns{Changes: credit.NewPool(2), Listings: credit.NewPool(2)}
-	require.NoError(t, turns.Changes.Wait(t.Context(), "busy", 1))
-	require.NoError(t, turns.Listings.Wait(t.Context(), "busy", 1))
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // a request that would wait fails at once
+	turns := Turns{Changes: heldTurns{"busy": true}, Listings: heldTurns{"busy": true}}
+	ctx := t.Context()
 	failure := func(_ any, err error) error { return err }
 	for _, tenant := range []string{"busy", "other"} {
 		s := Service{Store: largeStore{}, Tenant: tenant, Turns: turns}
