@@ -55,7 +55,7 @@ func (c *Catalog) applyOfferedReleaseFile(e entry, l *linkEnd, in *messages.Link
 			!maps.Equal(same.Meta, in.Row.Meta) || c.unreadable(same) {
 			continue
 		}
-		if c.checkQuota(tenant, quota.Usage{Files: 1}) != nil {
+		if c.checkQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(c.cluster, same.Meta), Files: 1}) != nil {
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
 		if c.shareCharge(e, tenant, same) {

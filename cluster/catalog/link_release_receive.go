@@ -55,8 +55,8 @@ func (c *Catalog) receiveRecord(e entry, l *linkEnd, in *messages.LinkEntry, alo
 	if old == nil {
 		change.rows += 3 // the record, the id row, and the row that names the current release
 	}
-	if refused != nil || !c.roomForLosers(tenant, losers, change.rows) ||
-		old == nil && len(c.keysBelow(fileKey(tenant, release.IDPath(dir, "")))) >= model.MaxReleases {
+	if refused != nil || !c.roomForLosers(tenant, losers, quota.Usage{Bytes: change.bytes, Files: change.rows}) ||
+		old == nil && len(c.keysBelow(fileKey(tenant, release.NamePath(dir, "")))) >= model.MaxReleases {
 		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
 	c.keepLosers(e, l, losers)
@@ -89,7 +89,7 @@ func (c *Catalog) makeWayFor(
 	}
 	if link.MayHaveMissed(l.row, in.Stamp, local.Stamp) {
 		losers := c.losingFiles(tenant, old)
-		if !c.roomForLosers(tenant, losers, 0) {
+		if !c.roomForLosers(tenant, losers, quota.Usage{}) {
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
 		c.keepLosers(e, l, losers)
@@ -132,6 +132,7 @@ func (c *Catalog) planActivation(
 		if local, ok := replaced(f.path, f.unchanged); ok {
 			if f.unchanged = f.unchanged && !local.Lost; !f.unchanged {
 				change.rows += 1 - c.freedBy(tenant, local.Path, f.plain).Files
+				change.bytes += quota.ChargeSharedMeta(c.cluster, f.row.Meta)
 			}
 			change.files = append(change.files, f)
 		}
@@ -180,7 +181,7 @@ func (c *Catalog) receiveDeletedRelease(e entry, l *linkEnd, in *messages.LinkEn
 		if !link.Knew(in.Stamp, local.Stamp) {
 			losers = c.losingFiles(tenant, r)
 		}
-		if !c.roomForLosers(tenant, losers, 0) {
+		if !c.roomForLosers(tenant, losers, quota.Usage{}) {
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
 		c.keepLosers(e, l, losers)
@@ -210,9 +211,8 @@ func (c *Catalog) losingFiles(tenant string, r *messages.Release) []*messages.Li
 	return stored.files
 }
 
-// roomForLosers reports whether the quota has room for copies of files, and for further rows.
-func (c *Catalog) roomForLosers(tenant string, losers []*messages.ListedFile, rows int64) bool {
-	more := quota.Usage{Files: rows}
+// roomForLosers reports whether the quota has room for copies of files, and for more.
+func (c *Catalog) roomForLosers(tenant string, losers []*messages.ListedFile, more quota.Usage) bool {
 	for _, f := range losers {
 		more = more.Plus(quota.Charged(f.Row))
 	}
