@@ -17,7 +17,8 @@ var fakeAffected = []*messages.AffectedFile{
 		Volumes: []uint64{3, 4}},
 	{Tenant: "acme", Path: "/b \"q\"", Version: 8, SizeBytes: 11, State: messages.ContentState_CONTENT_STRANDED,
 		Volumes: []uint64{5}},
-	{Tenant: "zeta", Path: "/c", Version: 9, State: messages.ContentState_CONTENT_DAMAGED, Volumes: []uint64{6}},
+	{Tenant: "zeta", Path: "/.s3/releases/m/.@/files/ab12/c", Version: 9,
+		State: messages.ContentState_CONTENT_DAMAGED, Volumes: []uint64{6}},
 }
 
 // Affected looks at one file more than it was asked to name, so that a page of it may be
@@ -63,12 +64,13 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	assert.JSONEq(t, `{"files":[
 	 {"tenant":"acme","path":"/a","version":7,"size_bytes":10,"state":"lost","volume_ids":[3,4]},
 	 {"tenant":"acme","path":"/b \"q\"","version":8,"size_bytes":11,"state":"stranded","volume_ids":[5]},
-	 {"tenant":"zeta","path":"/c","version":9,"size_bytes":0,"state":"damaged","volume_ids":[6]}],
+	 {"tenant":"zeta","path":"/m/c","version":9,"size_bytes":0,"state":"damaged","volume_ids":[6],
+	  "release_id":"ab12","release_directory":"/m/"}],
 "next_cursor":""}`, all)
 	first, next := get("?state=damaged&limit=2")
 	assert.Contains(t, first, `"files":[]`, "a page that names none need not be the last")
 	second, end := get("?state=damaged&limit=2&cursor=" + url.QueryEscape(next))
-	assert.Contains(t, second, `"path":"/c"`)
+	assert.Contains(t, second, `"path":"/m/c"`)
 	assert.Empty(t, end)
 	acme, _ := get("?tenant=acme&state=lost")
 	assert.Contains(t, acme, `"path":"/a"`)

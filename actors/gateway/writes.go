@@ -183,7 +183,8 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	if set := m.GetLifecycle(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
-			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set))
+			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set),
+			g.checkKeepReleases(set))
 		return
 	}
 	if rule := m.GetRule(); rule != nil {
@@ -236,4 +237,14 @@ func replyMutation(_ *Gateway, ctx *runtime.Context, o *op, result *messages.Com
 	ctx.Send(o.from, &messages.MutationReply{
 		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
 	})
+}
+
+// checkKeepReleases rejects keep_releases before the cluster has releases. An older master would not know the field.
+func (g *Gateway) checkKeepReleases(set *messages.SetLifecycle) error {
+	for _, rule := range set.Rules {
+		if rule.GetKeepReleases() != 0 {
+			return g.checkReleases()
+		}
+	}
+	return nil
 }

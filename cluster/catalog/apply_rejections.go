@@ -67,6 +67,9 @@ var refusals = map[reason]refusal{
 	model.ReasonNeedsVersions: {model.CodeConflict, "object lock needs versioning; enable it for {prefix} first"},
 	"release_row": {model.CodeInvalidArgument,
 		"this path belongs to a release, and releases cannot be changed"},
+	"release_unreadable": {model.CodeConflict,
+		"the release {release} exists, but some of its content cannot be read; start the workers that are down, " +
+			"choose another name, or delete it first with 'tiercel release rm'"},
 	"long_path": {model.CodeInvalidArgument,
 		"the path of {path} would become too long; shorten it first"},
 	"directory_exists": {model.CodeConflict,

@@ -132,7 +132,8 @@ func (c *Catalog) lifecyclePage(m *messages.List) *messages.ListReply {
 	return reply
 }
 
-// effect counts what the rules would do to one page of the current and old versions with a prefix.
+// effect counts what the rules would do to one page of the current and old versions with a prefix. The files
+// of the releases that they would delete count as old versions.
 func (c *Catalog) effect(m *messages.List) (sum *messages.LifecycleEffect, next string) {
 	rules, _ := c.lifecycle[m.Tenant].After(m.Lifecycle)
 	sum, rows := &messages.LifecycleEffect{}, 0
@@ -141,12 +142,26 @@ func (c *Catalog) effect(m *messages.List) (sum *messages.LifecycleEffect, next 
 			*to = (*to).Plus(1, row.SizeBytes)
 		}
 	}
-	for _, prefix := range []string{fileKey(m.Tenant, m.Prefix), fileKey(m.Tenant, oldBegin+m.Prefix)} {
+	prefixes := []string{fileKey(m.Tenant, m.Prefix), fileKey(m.Tenant, oldBegin+m.Prefix)}
+	if stores := fileKey(m.Tenant, release.Below(m.Prefix)); !strings.HasPrefix(stores, prefixes[0]) {
+		prefixes = append(prefixes, stores)
+		slices.Sort(prefixes)
+	}
+	for _, prefix := range prefixes {
 		for key, _ := c.seek(max(prefix, m.After)); strings.HasPrefix(key, prefix); key, _ = c.seek(key + "\x00") {
 			if rows++; rows > maxRowsPerPage {
 				return sum, key
 			}
 			_, path := SplitFileKey(key[len(prefixFile):])
+			if place, _ := release.Parse(path); place.Kind == release.KindCurrent {
+				all := c.Releases(m.Tenant, place.Directory)
+				for _, r := range release.AllSurplus(all, rules.For(place.Directory).KeepReleases) {
+					sum.Versions = sum.Versions.Plus(r.Files, r.SizeBytes)
+				}
+				// The other rows of the store follow this one, and count for nothing.
+				key, rows = fileKey(m.Tenant, release.Store(place.Directory))+"\xff", rows+len(all)
+				continue
+			}
 			row := c.fileAt(key)
 			if row == nil || row.DeleteMarker || model.InRecordsDir(path) {
 				continue

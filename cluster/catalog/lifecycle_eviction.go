@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -28,6 +29,9 @@ func (c *Catalog) evict(e entry, evict *messages.Evict) *messages.CommandResult 
 		tenant, path := SplitFileKey(owner[len(prefixFile):])
 		row := c.fileAt(owner)
 		rows += int(row.GetManifestExtents() / ManifestChunkExtents)
+		if c.keptByRelease(tenant, path, row) {
+			continue
+		}
 		if c.plan(tenant, path, row).EvictRank != 0 && !c.keptByCopies(row) && c.relieves(e, row, needs) {
 			c.deleteByRule(e, tenant, path)
 			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
@@ -76,6 +80,20 @@ func (c *Catalog) shared(row *messages.FileRow, x *messages.Extent) bool {
 	first, _ := c.seek(prefix)
 	second, _ := c.seek(first + "\x00")
 	return strings.HasPrefix(second, prefix)
+}
+
+// keptByRelease reports whether a large file shares its content with another row, in a directory that has releases.
+// keptByCopies finds the releases of a small file.
+func (c *Catalog) keptByRelease(tenant, path string, row *messages.FileRow) bool {
+	if row.GetSharedCharge() == 0 || row.Manifest == 0 || c.sharers(row.Manifest) == 0 {
+		return false
+	}
+	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
+		if c.has(fileKey(tenant, release.Store(path[:end+1]))) {
+			return true
+		}
+	}
+	return false
 }
 
 // maxCopiesChecked limits how many references to one record keptByCopies reads.

@@ -114,6 +114,9 @@ func (c *Catalog) replaceContent(e entry, tenant string, change contentChange) {
 			row := c.sharedCopy(e, f.row)
 			row.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
 			c.addVersion(e, tenant, change.dir+f.path, f.plain, row)
+		} else { // lifecycle rules must not expire a part of the new content early
+			f.plain.AgesFromMs = c.born()
+			c.setRow(fileKey(tenant, change.dir+f.path), f.plain)
 		}
 	}
 	for _, f := range change.removed {

@@ -8,6 +8,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
+	"tiercel/cluster/replication"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
@@ -79,6 +80,9 @@ func (c *Catalog) publishAgain(
 		return refused
 	}
 	if !consumed && m.From != "" {
+		if c.releaseUnreadable(m.Tenant, known) { // the staged files may be the only good copy
+			return refuse("release_unreadable", "release", m.Name)
+		}
 		c.removeStaged(e, m.Tenant, source)
 		known.Staged = r.Staged // so that a retry of this command succeeds, too
 		c.storeRecord(e, m.Tenant, known)
@@ -91,6 +95,19 @@ func (c *Catalog) mayDiffer(tenant string, r *messages.Release, source content) 
 	stored, _ := c.contentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
 	return !slices.EqualFunc(stored.files, source.files, func(a, b *messages.ListedFile) bool {
 		return !release.MayDiffer(a.Row, b.Row)
+	})
+}
+
+// releaseUnreadable reports whether some content of a release is lost, or only on workers that are down.
+func (c *Catalog) releaseUnreadable(tenant string, r *messages.Release) bool {
+	state := func(node string) messages.WorkerState { return c.workers[node].GetState() }
+	stored, _ := c.contentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	return slices.ContainsFunc(stored.files, func(f *messages.ListedFile) bool {
+		return slices.ContainsFunc(c.Extents(f.Row), func(x *messages.Extent) bool {
+			v := c.volumes[x.Volume].row
+			copies := replication.AvailabilityOf(v, state)
+			return copies.Stranded || copies.Lost && len(v.Lost) == 0 || ExtentState(v, x) != ExtentOK
+		})
 	})
 }
 

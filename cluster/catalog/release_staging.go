@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
@@ -77,9 +78,13 @@ func (c *Catalog) inStaging(path string) bool {
 	return c.since(upgrade.Releases) && model.InStaging(path)
 }
 
-// renewStaging restarts the idle time of the managed staging directory in which a file row was just stored.
+// renewStaging restarts the idle time of the managed staging directory in which a file row was just stored, or
+// which is the target of an upload whose record was. Each part stores the record again.
 func (c *Catalog) renewStaging(key string) {
 	tenant, path := SplitFileKey(key[len(prefixFile):])
+	if strings.HasPrefix(path, model.UploadsDir) {
+		path = lifecycle.TargetOf(c.fileAt(key))
+	}
 	staging := release.StagingDir(path)
 	if staging == "" {
 		return

@@ -110,6 +110,7 @@ func (h *history) walk() {
 			return
 		}
 		listed, next := h.selectRow(row)
+		listed = listed && !(m.Of == messages.List_MOMENT && h.c.inStaging(name)) // staged files have no history
 		if listed && room == 0 {
 			break
 		}

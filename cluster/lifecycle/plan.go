@@ -76,7 +76,7 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 	}
 	switch {
 	case strings.HasPrefix(f.Path, model.UploadsDir):
-		return Plan{RemoveAt: unlessNever(cmp.Or(r.For(targetOf(f.Row)).AbortSeconds, uploadSeconds))}
+		return Plan{RemoveAt: unlessNever(cmp.Or(r.For(TargetOf(f.Row)).AbortSeconds, uploadSeconds))}
 	case strings.HasPrefix(f.Path, model.PartsDir):
 		return Plan{RemoveAt: at(min(cmp.Or(uploadSeconds, OrphanSeconds), OrphanSeconds))}
 	case model.InRecordsDir(f.Path):
@@ -99,8 +99,8 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 	return p
 }
 
-// targetOf returns the path of the file that an upload will make, or "" for the upload of a link.
-func targetOf(record *messages.FileRow) string {
+// TargetOf returns the path of the file that an upload will make, or "" for the upload of a link.
+func TargetOf(record *messages.FileRow) string {
 	if bucket := record.Meta[model.MetaBucket]; bucket != "" {
 		return "/" + bucket + "/" + record.Meta[model.MetaKey]
 	}

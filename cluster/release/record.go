@@ -89,10 +89,18 @@ func Sort(releases []*messages.Release) {
 
 // Surplus returns the oldest of the sorted releases that keep_releases deletes, or nil. A limit of 0 keeps all.
 func Surplus(releases []*messages.Release, limit uint32) *messages.Release {
-	for i := len(releases) - 1; limit != 0 && i >= int(limit); i-- {
-		if r := releases[i]; !r.Current && !r.Keep {
-			return r
-		}
+	if all := AllSurplus(releases, limit); len(all) > 0 {
+		return all[0]
 	}
 	return nil
+}
+
+// AllSurplus returns all of the sorted releases that keep_releases deletes, oldest first.
+func AllSurplus(releases []*messages.Release, limit uint32) (all []*messages.Release) {
+	for i := len(releases) - 1; limit != 0 && i >= int(limit); i-- {
+		if r := releases[i]; !r.Current && !r.Keep {
+			all = append(all, r)
+		}
+	}
+	return all
 }

@@ -66,3 +66,13 @@ func TestReplicationFiles_CompletesTheState(t *testing.T) {
 	words, _ = newShell(t).offered("jobs --state ")
 	assert.Equal(t, "running paused done cancelled failed", words)
 }
+
+func TestReplicationDrop_KeepsFilesOfReleasesAndSaysHowToDeleteThem(t *testing.T) {
+	c := newShell(t)
+	c.server.Say("GET /cluster/replication/files", said(`{"files":[{"tenant":"acme","path":"/m/w","version":7,"tier":3,
+	 "state":"lost","release_id":"ab12","release_directory":"/m/"}],"next_cursor":""}`))
+	out := c.must("replication", "drop", "--yes")
+	assert.Contains(t, out, "keep (in a release of /m/)  acme  /m/w (release ab12)")
+	assert.Contains(t, out, "tiercel release rm")
+	assert.Len(t, c.server.Asked, 1)
+}

@@ -30,7 +30,7 @@ type LifecycleEffect struct {
 	Expired   FileCount `json:"expired"`   // old enough to be deleted now
 	Moved     FileCount `json:"moved"`     // old enough to change their tier now
 	Evictable FileCount `json:"evictable"` // may be deleted when disks are short of space
-	Versions  FileCount `json:"versions"`  // old versions that are old enough to be removed now
+	Versions  FileCount `json:"versions"`  // old versions and files of releases that would be removed now
 }
 
 // FileCount is a number of files and the size of their content.

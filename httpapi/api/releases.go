@@ -27,6 +27,8 @@ type Release struct {
 // ReleaseList has the releases of one directory, newest first.
 type ReleaseList struct {
 	Releases []Release `json:"releases"`
+	// Directories has the first 1,000 directories below it that have releases, if it has none itself.
+	Directories []string `json:"directories,omitempty"`
 }
 
 // PublishRequest asks for a new release.

@@ -51,4 +51,7 @@ type AffectedFile struct {
 	State     string   `json:"state"`          // of its worst piece: stranded, damaged, lost
 	VolumeIDs []uint64 `json:"volume_ids"`     // that hold such pieces, the first 64
 	Old       bool     `json:"old,omitempty"`  // an old version, not the current file
+	// ReleaseID and ReleaseDirectory are set for a file of a release, which is not the plain file at Path.
+	ReleaseID        string `json:"release_id,omitempty"`
+	ReleaseDirectory string `json:"release_directory,omitempty"`
 }

@@ -104,13 +104,21 @@ func ListReleases(c *request.Call) error {
 	if err := requireParams(c, "directory"); err != nil {
 		return err
 	}
-	all, err := Releases(c).List(c.Context(), c.Params["directory"])
-	if err != nil {
-		return err
+	dir, out := c.Params["directory"], api.ReleaseList{Releases: []api.Release{}}
+	if dir != "/" {
+		all, err := Releases(c).List(c.Context(), dir)
+		if err != nil {
+			return err
+		}
+		for _, r := range all {
+			out.Releases = append(out.Releases, describeRelease(r))
+		}
 	}
-	out := api.ReleaseList{Releases: []api.Release{}}
-	for _, r := range all {
-		out.Releases = append(out.Releases, describeRelease(r))
+	if len(out.Releases) == 0 {
+		var err error
+		if out.Directories, err = Releases(c).Directories(c.Context(), dir); err != nil {
+			return err
+		}
 	}
 	return c.AnswerValue(out)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
@@ -142,6 +143,9 @@ func (r *request) deleteBucket() error {
 		}
 		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
+	if err := r.checkNoReleases(); err != nil {
+		return err
+	}
 	err = r.abortAll()
 	for _, rule := range slices.Backward(rules) {
 		if err == nil && rule.Prefix != "/" {
@@ -159,4 +163,16 @@ func (r *request) deleteBucket() error {
 		return errNoBucket(r.bucket)
 	}
 	return r.noContent(err)
+}
+
+// checkNoReleases rejects the deletion of a bucket with releases, which would keep its space and reappear in the next
+// bucket of that name.
+func (r *request) checkNoReleases() error {
+	page, err := r.entries(&messages.List{Prefix: release.Below("/" + r.bucket + "/"), Limit: 1})
+	if err != nil || len(page.Files) == 0 {
+		return err
+	}
+	place, _ := release.Parse(page.Files[0].Path)
+	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
+		"%s has releases; delete them with 'tiercel release rm'.", place.Directory).With("BucketName", r.bucket)
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/messages"
 )
 
 // In these tests time stands still, so a record expires only when a test waits for that.
@@ -36,4 +38,14 @@ func TestRecord_IsUsedFromMemoryUntilItExpiresOrThisNodeChangesIt(t *testing.T) 
 		<-time.After(recordLifetime)
 		s.want(forbidden, "writer", "GET /pail/shut/a", "")
 	})
+}
+
+func TestDeleteBucket_IsRejectedWhileTheBucketHasReleases(t *testing.T) {
+	s := newSite(t)
+	s.want("", "writer", "PUT /models", "")
+	const row = "default/.s3/releases/models/llm/.@/current"
+	s.store.rows[row] = &messages.FileRow{}
+	assert.Contains(t, s.want("BucketNotEmpty", "writer", "DELETE /models", ""), "/models/llm/ has releases")
+	delete(s.store.rows, row)
+	s.want("", "writer", "DELETE /models", "")
 }

@@ -36,6 +36,22 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 	return all, err
 }
 
+// Directories returns up to model.MaxListLimit directories below dir that have releases. dir may be "/". A directory
+// whose plain files were deleted is in no other listing.
+func (s Service) Directories(ctx context.Context, dir string) (dirs []string, _ error) {
+	dir = model.AsDirectory(dir)
+	page, err := s.Store.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant, Prefix: release.Below(dir),
+		Delimiter: "/" + model.ReleaseSegment + "/",
+	})
+	for _, store := range page.GetPrefixes() {
+		if place, _ := release.Parse(store); place.Directory != dir {
+			dirs = append(dirs, place.Directory)
+		}
+	}
+	return dirs, err
+}
+
 // Get returns a release of exactly this directory.
 func (s Service) Get(ctx context.Context, dir, ref string) (*messages.Release, error) {
 	dir = model.AsDirectory(dir)

@@ -71,3 +71,23 @@ func TestDiff_ListsChangesByPath(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, []Change{{"a", Changed, 1}, {"b", Removed, 2}, {"c", Added, 4}}, d.Changes)
 }
+
+// stores answers a listing with groups, and records the request.
+type stores struct {
+	Store
+	asked  *messages.List
+	groups []string
+}
+
+func (s *stores) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	s.asked = req
+	return &messages.ListReply{Prefixes: s.groups}, nil
+}
+
+func TestDirectories_AreThoseBelowThatHaveReleases(t *testing.T) {
+	store := &stores{groups: []string{"/.s3/releases/m/.@/files/1/odd/.@/", "/.s3/releases/m/a/b/.@/"}}
+	dirs, err := Service{Store: store}.Directories(t.Context(), "/m")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"/m/a/b/"}, dirs)
+	assert.Equal(t, []string{"/.s3/releases/m/", "/.@/"}, []string{store.asked.Prefix, store.asked.Delimiter})
+}

@@ -86,12 +86,17 @@ func publishedText(r api.Release) string {
 
 func listReleasesCommand() *cli.Command {
 	return cli.Tenant(&cli.Command{
-		Use:     "ls PATH",
-		Short:   "List the releases of a directory",
-		Long:    "Lists the releases of the directory PATH, newest first. 'tiercel ls --release' lists their files.",
+		Use:   "ls PATH",
+		Short: "List the releases of a directory",
+		Long: `Lists the releases of the directory PATH, newest first. 'tiercel ls --release' lists their files.
+If PATH has none, it lists the directories below PATH that have releases.`,
 		Example: "  tiercel release ls /models/llm",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Releases(c.Context(), c.Args[0])
+		if len(list.Directories) > 0 {
+			return c.Result(list, err, "%s has no releases, but these directories do:\n%s\n", c.Args[0],
+				strings.Join(list.Directories, "\n"))
+		}
 		if err != nil || c.JSON || len(list.Releases) == 0 {
 			return c.Result(list, err, "%s has no releases; see 'tiercel release --help'.\n", c.Args[0])
 		}

@@ -25,7 +25,8 @@ func dropCommand() *cli.Command {
 permanently: they stay deleted if their worker returns, and a link passes the deletion on.
 
 Each file is read just before it is deleted. Files that can be read again, locked versions
-and files of other tiers are kept. With --output json there is one object on each line.`,
+and files of other tiers are kept. So are files of releases: delete those releases with
+'tiercel release rm PATH ID'. With --output json there is one object on each line.`,
 		Example: "  tiercel replication drop\n  tiercel replication drop --yes",
 	}, func(c *cli.Call) error {
 		tenant, err := onlyTenant(c)
@@ -46,12 +47,16 @@ and files of other tiers are kept. With --output json there is one object on eac
 		total := fmt.Sprintf("%s of tier 3 (%s)", cli.Count(d.files, "file"), cli.Bytes(d.bytes))
 		switch {
 		case c.JSON:
+		case d.files == 0 && d.inReleases:
 		case d.files == 0:
 			fmt.Fprintln(c, "nothing to drop; 'tiercel replication files' lists unreadable files of all tiers")
 		case yes:
 			fmt.Fprintln(c, "deleted "+total)
 		default:
 			fmt.Fprintln(c, "would delete "+total+"; repeat the command with --yes to delete them")
+		}
+		if d.inReleases && !c.JSON {
+			fmt.Fprintln(c, "releases cannot be changed; delete those above with 'tiercel release rm PATH ID'")
 		}
 		return nil
 	})
@@ -66,6 +71,8 @@ type dropping struct {
 	yes   bool
 	files int
 	bytes int64
+
+	inReleases bool // some unreadable files belong to releases
 }
 
 // dropped is a line of the output.
@@ -107,6 +114,10 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 			if failed.Err() != nil {
 				return failed.Err()
 			}
+			if f.ReleaseID != "" {
+				done[i] = &dropped{f, false, "in a release of " + f.ReleaseDirectory}
+				return nil
+			}
 			kept, err := conn.DropUnreadable(d.c.Context(), f.Path, f.Version, !d.yes)
 			if err == nil {
 				done[i] = &dropped{f, d.yes && kept == "", kept}
@@ -116,6 +127,7 @@ func (d *dropping) drop(conn *tiercel.Client, files []api.AffectedFile) error {
 	}
 	err := group.Wait()
 	for _, f := range slices.DeleteFunc(done, func(f *dropped) bool { return f == nil }) {
+		d.inReleases = d.inReleases || f.ReleaseID != ""
 		action := "keep (" + f.Kept + ")"
 		if f.Kept == "" {
 			action, d.files, d.bytes = "delete", d.files+1, d.bytes+f.SizeBytes

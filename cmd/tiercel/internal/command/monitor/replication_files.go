@@ -75,6 +75,9 @@ func formatAffected(f api.AffectedFile) (any, string) {
 }
 
 func affectedName(f *api.AffectedFile) string {
+	if f.ReleaseID != "" {
+		return f.Path + " (release " + f.ReleaseID + ")"
+	}
 	if f.Old {
 		return f.Path + " (old version)"
 	}
