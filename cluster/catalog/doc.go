@@ -51,7 +51,7 @@
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,
-// cluster/release (the layout of releases),
+// cluster/release (the layout of releases), cluster/replication (which volumes can be read),
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
 // cluster/settings (which settings are shares), cluster/upgrade (which version brought what), messages and store/kv.
 // Its tests also import cluster/affected.

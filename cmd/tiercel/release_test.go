@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -227,4 +228,6 @@ func (c *releaseShell) manage() {
 	assert.Equal(c.t, "22", c.must("get", c.dir+"/a", "-", "--release", "two"))
 	assert.Contains(c.t, c.must("__complete", "release", "rm", c.dir, ""), "two\t2 files")
 	assert.Equal(c.t, cli.ExitUsage, c.run("ls", c.dir, "--release", "").status)
+	id := regexp.MustCompile(`[0-9a-f]{40}`).FindString(c.must("release", "ls", c.dir, "--output", "json"))
+	assert.Contains(c.t, c.must("release", "rm", c.dir, id), "deleted two")
 }

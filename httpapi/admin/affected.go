@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -46,11 +46,11 @@ func ListAffected(c *request.Call) error {
 	c.SetConsistencyHeader(reply.Unchecked)
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
 	for _, f := range reply.Files {
-		place, _ := release.Parse(f.Path)
+		dir, id, path := releases.Locate(f.Path)
 		out.Files = append(out.Files, api.AffectedFile{
-			Tenant: f.Tenant, Path: release.UserPath(f.Path), Version: f.Version, SizeBytes: int64(f.SizeBytes),
+			Tenant: f.Tenant, Path: path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
 			State: contentStateName(f.State), VolumeIDs: f.Volumes,
-			Old: f.Old, Tier: int(f.Tier), ReleaseID: place.Key, ReleaseDirectory: place.Directory,
+			Old: f.Old, Tier: int(f.Tier), ReleaseID: id, ReleaseDirectory: dir,
 		})
 	}
 	if reply.Next != "" {
@@ -77,9 +77,9 @@ func nameAffected(c *request.Call, warnings []api.Warning) {
 		for _, f := range reply.Files {
 			critical := model.Tier(f.Tier) != model.TierRebuildable
 			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
-				name := f.Path
-				if model.InReleasesDir(name) {
-					name = release.UserPath(name) + " in a release"
+				_, id, name := releases.Locate(f.Path)
+				if id != "" {
+					name += " in a release"
 				}
 				name += " of tenant " + f.Tenant
 				names = append(names, strings.TrimSuffix(name, " of tenant "+model.DefaultTenant))

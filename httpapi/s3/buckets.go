@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
@@ -168,11 +167,11 @@ func (r *request) deleteBucket() error {
 // checkNoReleases rejects the deletion of a bucket with releases, which would keep its space and reappear in the next
 // bucket of that name.
 func (r *request) checkNoReleases() error {
-	page, err := r.entries(&messages.List{Prefix: release.Below("/" + r.bucket + "/"), Limit: 1})
+	page, err := r.entries(&messages.List{Prefix: model.ReleasesDir + r.bucket + "/", Limit: 1})
 	if err != nil || len(page.Files) == 0 {
 		return err
 	}
-	place, _ := release.Parse(page.Files[0].Path)
+	dir, _, _ := strings.Cut(strings.TrimPrefix(page.Files[0].Path, model.ReleasesDir), "/"+model.ReleaseSegment+"/")
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
-		"%s has releases; delete them with 'tiercel release rm'.", place.Directory).With("BucketName", r.bucket)
+		"/%s/ has releases; delete them with 'tiercel release rm'.", dir).With("BucketName", r.bucket)
 }

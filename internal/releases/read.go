@@ -203,3 +203,10 @@ func (s Service) withFiles(ctx context.Context, dir, ref string) (*messages.Rele
 	files, err := s.AllFiles(ctx, r)
 	return r, files, err
 }
+
+// Locate returns the directory and the id of the release that has a stored path, and the path that users see. For any
+// other path, it returns empty strings and that path.
+func Locate(stored string) (dir, id, path string) {
+	place, _ := release.Parse(stored)
+	return place.Directory, place.Key, release.UserPath(stored)
+}

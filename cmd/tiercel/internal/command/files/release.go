@@ -179,7 +179,8 @@ func removeReleaseCommand() *cli.Command {
 		Use:   "rm PATH RELEASE",
 		Short: "Delete a release",
 		Long: `Deletes a release of the directory PATH, and frees the bytes that only it holds. Downloads in
-progress complete. The plain files of PATH stay, even if it is the current release.`,
+progress complete. The plain files of PATH stay, even if it is the current release. RELEASE is a name
+or an id.`,
 		Example: "  tiercel release rm /models/llm step-800",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Releases(c.Context(), c.Args[0])
@@ -187,7 +188,7 @@ progress complete. The plain files of PATH stay, even if it is the current relea
 			return err
 		}
 		for _, r := range list.Releases {
-			if r.Name != c.Args[1] {
+			if r.Name != c.Args[1] && r.ID != c.Args[1] {
 				continue
 			}
 			err := c.Conn.DeleteRelease(c.Context(), r.Directory, r.Name)
