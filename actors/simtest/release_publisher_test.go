@@ -105,7 +105,8 @@ func (c releaseClient) publish(name string, from staged, expires time.Duration) 
 		o := c.begin(what, p.Name, func(s *dirState) []string { return s.publish(p.Name, from, ifCurrent, p.Keep) })
 		r, err := c.service.Publish(c.n.ctx, p)
 		switch err = c.end(o, summaryOf(r), err); {
-		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists):
+		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists),
+			o.result == "release_unreadable": // the model does not know which workers are down
 			c.forget(o, "staging directory ended")
 			return unknown
 		case c.transient(err):
