@@ -12,6 +12,7 @@ import (
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
 	"tiercel/httpapi/request"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -45,10 +46,11 @@ func ListAffected(c *request.Call) error {
 	c.SetConsistencyHeader(reply.Unchecked)
 	out := api.AffectedFileList{Files: []api.AffectedFile{}}
 	for _, f := range reply.Files {
+		dir, id, path := releases.Locate(f.Path)
 		out.Files = append(out.Files, api.AffectedFile{
-			Tenant: f.Tenant, Path: f.Path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
+			Tenant: f.Tenant, Path: path, Version: f.Version, SizeBytes: int64(f.SizeBytes),
 			State: contentStateName(f.State), VolumeIDs: f.Volumes,
-			Old: f.Old, Tier: int(f.Tier),
+			Old: f.Old, Tier: int(f.Tier), ReleaseID: id, ReleaseDirectory: dir,
 		})
 	}
 	if reply.Next != "" {
@@ -75,7 +77,11 @@ func nameAffected(c *request.Call, warnings []api.Warning) {
 		for _, f := range reply.Files {
 			critical := model.Tier(f.Tier) != model.TierRebuildable
 			if w.Code == "content_"+contentStateName(f.State) && critical == (w.Severity == warning.Critical) {
-				name := f.Path + " of tenant " + f.Tenant
+				_, id, name := releases.Locate(f.Path)
+				if id != "" {
+					name += " in a release"
+				}
+				name += " of tenant " + f.Tenant
 				names = append(names, strings.TrimSuffix(name, " of tenant "+model.DefaultTenant))
 			}
 		}

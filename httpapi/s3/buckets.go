@@ -142,6 +142,9 @@ func (r *request) deleteBucket() error {
 		}
 		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
+	if err := r.checkNoReleases(); err != nil {
+		return err
+	}
 	err = r.abortAll()
 	for _, rule := range slices.Backward(rules) {
 		if err == nil && rule.Prefix != "/" {
@@ -159,4 +162,16 @@ func (r *request) deleteBucket() error {
 		return errNoBucket(r.bucket)
 	}
 	return r.noContent(err)
+}
+
+// checkNoReleases rejects the deletion of a bucket with releases, which would keep its space and reappear in the next
+// bucket of that name.
+func (r *request) checkNoReleases() error {
+	page, err := r.entries(&messages.List{Prefix: model.ReleasesDir + r.bucket + "/", Limit: 1})
+	if err != nil || len(page.Files) == 0 {
+		return err
+	}
+	dir, _, _ := strings.Cut(strings.TrimPrefix(page.Files[0].Path, model.ReleasesDir), "/"+model.ReleaseSegment+"/")
+	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
+		"/%s/ has releases; delete them with 'tiercel release rm'.", dir).With("BucketName", r.bucket)
 }
