@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -128,13 +129,23 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		}
 	}
 	for i, entries := range found {
-		if len(entries) == 0 {
-			continue
-		}
-		enqueue := &messages.ChangeLink_Enqueue{Enqueue: &messages.LinkEntries{Entries: entries}}
-		if err := s.ends[i].change(ctx, &messages.ChangeLink{Kind: enqueue}); err != nil {
+		if err := s.ends[i].enqueue(ctx, entries); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// enqueue queues the paths that a walk has found. A command has at most one record of a release.
+func (e *end) enqueue(ctx context.Context, entries []*messages.LinkEntry) error {
+	for len(entries) > 0 {
+		n := 1 + slices.IndexFunc(entries, func(in *messages.LinkEntry) bool { return model.InReleasesDir(in.Path) })
+		n = cmp.Or(n, len(entries))
+		enqueue := &messages.ChangeLink_Enqueue{Enqueue: &messages.LinkEntries{Entries: entries[:n]}}
+		if err := e.change(ctx, &messages.ChangeLink{Kind: enqueue}); err != nil {
+			return err
+		}
+		entries = entries[n:]
 	}
 	return nil
 }

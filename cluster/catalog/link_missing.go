@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -89,9 +90,7 @@ func (c *Catalog) endIncomplete(l *linkEnd, stored string) {
 func (c *Catalog) dropIncomplete(l *linkEnd, stored string) {
 	place, _ := release.Parse(stored)
 	if tenant := l.row.Scope.Tenant; !c.exists(fileKey(tenant, release.IDPath(place.Directory, place.Key))) {
-		for _, path := range c.keysBelow(fileKey(tenant, stored)) {
-			c.dropRecord(tenant, stored+path)
-		}
+		c.dropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Id: place.Key})
 	}
 }
 
@@ -99,6 +98,27 @@ func (c *Catalog) dropIncomplete(l *linkEnd, stored string) {
 func (c *Catalog) dropAllIncomplete(l *linkEnd) {
 	for _, stored := range c.keysBelow(l.incompleteKey("")) {
 		c.dropIncomplete(l, stored)
+	}
+}
+
+// limitIncomplete notes that a file of a release was stored. After every model.MaxReleaseFiles of them it counts the
+// files of incomplete releases, and removes them all if they exceed link.MaxIncompleteFiles.
+func (c *Catalog) limitIncomplete(l *linkEnd) {
+	key, tenant := l.root()+"n", l.row.Scope.Tenant
+	value, _ := c.ix.Get(key)
+	if uncounted, _ := strconv.Atoi(value); uncounted+1 < model.MaxReleaseFiles {
+		c.set(key, strconv.Itoa(uncounted+1))
+		return
+	}
+	c.remove(key)
+	files := 0
+	for _, stored := range c.keysBelow(l.incompleteKey("")) {
+		if place, _ := release.Parse(stored); !c.exists(fileKey(tenant, release.IDPath(place.Directory, place.Key))) {
+			c.ascend(fileKey(tenant, stored), func(string, string) bool { files++; return true })
+		}
+	}
+	if files > link.MaxIncompleteFiles {
+		c.dropAllIncomplete(l)
 	}
 }
 

@@ -62,6 +62,15 @@ func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry)
 	if refused := c.checkEntries(l, found); refused != nil {
 		return refused
 	}
+	records := 0
+	for _, f := range found {
+		if place, _ := release.Parse(f.Path); place.Kind == release.KindName {
+			records++
+		}
+	}
+	if records > 1 { // each reads all files of its release
+		return badField("entries")
+	}
 	for _, f := range found {
 		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
 			continue // it travels with its record

@@ -19,7 +19,7 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 		return c.receiveReleaseFile(e, file)
 	}
 	l := c.linkOver(file.Tenant, file.Path)
-	if l == nil || !link.ValidStamp(file.LinkStamp, l.row.Scope.Id) {
+	if l == nil || !c.validStamp(l, file.LinkStamp) {
 		return refuse("no_link")
 	}
 	local := c.linkEntry(l, file.Path)
@@ -41,6 +41,11 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 		c.received(e, l, incoming, local, extraManifest(e, 0))
 	}
 	return res
+}
+
+// validStamp reports whether a stamp from the other cluster can be stored.
+func (c *Catalog) validStamp(l *linkEnd, s *messages.LinkStamp) bool {
+	return link.ValidStamp(s, l.row.Scope.Id) && (!c.since(upgrade.Releases) || link.ValidActivation(s))
 }
 
 // extraManifest returns the id of the n-th further manifest that a log entry creates. n is below 4,096.
@@ -103,7 +108,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		return refused
 	}
 	for _, in := range entries {
-		if place, _ := release.Parse(in.Path); !link.ValidStamp(in.Stamp, l.row.Scope.Id) ||
+		if place, _ := release.Parse(in.Path); !c.validStamp(l, in.Stamp) ||
 			in.Row != nil && place.Kind != release.KindName &&
 				c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
 			return badField("entries")
@@ -116,6 +121,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 			moved[i] = c.linkEntry(l, from)
 		}
 	}
+	deleted := false // an entry deletes the files of one release; the driver offers the others again
 	for i, in := range entries {
 		place, _ := release.Parse(in.Path)
 		verdict := messages.LinkVerdict_LINK_DONE
@@ -123,6 +129,12 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)
 		case place.Kind == release.KindName && in.Row == nil:
+			stored := c.exists(fileKey(l.row.Scope.Tenant, in.Path))
+			if stored && deleted {
+				verdict = messages.LinkVerdict_LINK_INCOMPLETE
+				break
+			}
+			deleted = deleted || stored
 			verdict = c.receiveDeletedRelease(e, l, in)
 		case place.Kind == release.KindName:
 			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
@@ -168,7 +180,7 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 	}
 	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
 	moves := in.Row != nil && source != local && source.Row.Version == c.Version(tenant, source.Path, 0).GetVersion() &&
-		link.ValidStamp(removal.Stamp, l.row.Scope.Id) &&
+		c.validStamp(l, removal.Stamp) &&
 		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
 	if moves {
 		charge = charge.Minus(c.freedBy(tenant, source.Path, source.Row))

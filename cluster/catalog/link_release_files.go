@@ -64,6 +64,7 @@ func (c *Catalog) applyOfferedReleaseFile(e entry, l *linkEnd, in *messages.Link
 		row := c.sharedCopy(e, same)
 		row.LinkStamp, row.ModifiedUnixMs = in.Stamp, in.Row.ModifiedUnixMs
 		c.addVersion(e, tenant, in.Path, local.Row, row)
+		c.limitIncomplete(l)
 		return messages.LinkVerdict_LINK_DONE
 	}
 	local.Stamp = in.Stamp // a repair is no conflict
@@ -74,7 +75,7 @@ func (c *Catalog) applyOfferedReleaseFile(e entry, l *linkEnd, in *messages.Link
 func (c *Catalog) receiveReleaseFile(e entry, file *messages.FileAttributes) *messages.CommandResult {
 	place, _ := release.Parse(file.Path)
 	l := c.linkOver(file.Tenant, place.Directory)
-	if l == nil || !link.ValidStamp(file.LinkStamp, l.row.Scope.Id) {
+	if l == nil || !c.validStamp(l, file.LinkStamp) {
 		return refuse("no_link")
 	}
 	in := &messages.LinkEntry{
@@ -82,7 +83,9 @@ func (c *Catalog) receiveReleaseFile(e entry, file *messages.FileAttributes) *me
 	}
 	res := &messages.CommandResult{Version: e.index}
 	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
-		res = c.dispatch(e)
+		if res = c.dispatch(e); res.GetCode() == "" {
+			c.limitIncomplete(l)
+		}
 	}
 	if res.GetCode() == "" {
 		c.dropFiles(l, c.arriving(l, file.Path))

@@ -82,7 +82,8 @@ func (c *Catalog) foundState(e entry, l *linkEnd, path string) *messages.LinkEnt
 func (c *Catalog) stampCurrentRelease(e entry, l *linkEnd, dir string) {
 	tenant := l.row.Scope.Tenant
 	r := c.findRelease(tenant, dir, model.LatestRelease)
-	if r == nil || c.linkOver(tenant, dir) != l || c.exists(l.floorKey(dir)) {
+	if r == nil || model.CheckReleaseDirectory(dir) != nil || c.linkOver(tenant, dir) != l ||
+		c.exists(l.floorKey(dir)) {
 		return
 	}
 	activation := &messages.LinkStamp{

@@ -131,12 +131,11 @@ func (c *Catalog) deleteRelease(e entry, tenant string, r *messages.Release) {
 	c.dropUnleased(tenant, r)
 }
 
-// dropReleaseFiles removes the file rows of a release.
+// dropReleaseFiles removes the file rows of a release. A link may have stored more than a release can have.
 func (c *Catalog) dropReleaseFiles(tenant string, r *messages.Release) {
 	stored := release.FilesDir(r.Directory, r.Id)
-	content, _ := c.contentOf(tenant, stored, model.MaxReleaseFiles)
-	for _, f := range content.files {
-		c.dropRow(tenant, stored+f.Path, f.Row)
+	for _, path := range c.keysBelow(fileKey(tenant, stored)) {
+		c.dropRecord(tenant, stored+path)
 	}
 }
 

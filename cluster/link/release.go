@@ -30,6 +30,15 @@ func Activation(
 	return stamp
 }
 
+// maxStampBytes bounds an encoded stamp with its unknown fields. Each file of a directory gets a copy of an activation.
+const maxStampBytes = 1024
+
+// ValidActivation reports whether a valid stamp is small, and has a valid activation or none.
+func ValidActivation(s *messages.LinkStamp) bool {
+	return proto.Size(s) <= maxStampBytes &&
+		(s.Activation == nil || s.Activation.Activation == nil && ValidStamp(s.Activation, s.Link))
+}
+
 // Plain returns a copy of a stamp for a change that is sent on its own.
 func Plain(s *messages.LinkStamp) *messages.LinkStamp {
 	s = proto.CloneOf(s)

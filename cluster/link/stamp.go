@@ -85,8 +85,7 @@ func Knew(newer, older *messages.LinkStamp) bool {
 
 // ValidStamp reports whether a stamp from the other cluster can be stored.
 func ValidStamp(s *messages.LinkStamp, link uint64) bool {
-	return s.GetLink() == link && s.GetTimeUs() != 0 && max(s.TimeUs, s.Epoch) < maxCount && len(s.Seen) <= maxSeen &&
-		(s.Activation == nil || s.Activation.Activation == nil && ValidStamp(s.Activation, link))
+	return s.GetLink() == link && s.GetTimeUs() != 0 && max(s.TimeUs, s.Epoch) < maxCount && len(s.Seen) <= maxSeen
 }
 
 // Replaces reports whether a change of the other cluster takes the place of the local state of its path.

@@ -1,0 +1,117 @@
+package catalog_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+)
+
+// These tests send what only a hostile peer would.
+
+func enqueue(paths ...string) *messages.Command {
+	found := &messages.LinkEntries{}
+	for _, path := range paths {
+		found.Entries = append(found.Entries, &messages.LinkEntry{Path: path})
+	}
+	return changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Enqueue{Enqueue: found}})
+}
+
+// receiveEmpty stores an empty file that a peer sends as part of a release. It does not verify the catalog.
+func (r *rig) receiveEmpty(id, path string, meta map[string]string) {
+	attributes := file(release.FilesDir(llm, id)+path, 0)
+	attributes.Meta, attributes.LinkStamp = meta, link.ReleaseFileStamp(7, 1)
+	r.index++
+	res, err := r.c.Apply(r.index, putFile(&messages.PutFile{File: attributes}))
+	require.NoError(r.t, err)
+	require.Empty(r.t, res.Code, res.Message)
+}
+
+// announce offers the record of a release, and returns it.
+func (r *rig) announce(x *messages.Release) *messages.LinkEntry {
+	in := &messages.LinkEntry{
+		Path: release.NamePath(llm, x.Name), Row: &messages.FileRow{Meta: release.Meta(x)},
+		Stamp: &messages.LinkStamp{Link: 7, TimeUs: 1},
+	}
+	require.Equal(r.t, messages.LinkVerdict_LINK_INCOMPLETE, r.verdictOn(in))
+	return in
+}
+
+func TestLinkRelease_APeerCannotAddFilesToALocalRelease(t *testing.T) {
+	a, b := releaseRigs(t, true)
+	predicted := a.published("one", 20)
+	b.announce(predicted)
+	for i := range model.MaxReleaseFiles + 1 {
+		b.receiveEmpty(predicted.Id, fmt.Sprint(i), nil)
+	}
+	require.Equal(t, predicted.Id, b.published("one", 20).Id)
+	assert.Len(t, b.releaseFiles(llm, "one").Files, 1)
+}
+
+func TestLinkRelease_TheFilesOfIncompleteReleasesAreLimited(t *testing.T) {
+	_, b := releaseRigs(t, false)
+	x := &messages.Release{Name: "one", Id: release.Hash("one")}
+	b.announce(x)
+	for i := range link.MaxIncompleteFiles + model.MaxReleaseFiles {
+		b.receiveEmpty(x.Id, fmt.Sprintf("%06d", i), nil)
+	}
+	_, files := b.used()
+	assert.LessOrEqual(t, files, int64(link.MaxIncompleteFiles))
+}
+
+func TestLinkRelease_AStampIsSmall(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.published("one", 20)
+	record := a.fresh(0).Entries[0]
+	sendFilesOf(record, a, b)
+	padding := protowire.AppendBytes(protowire.AppendTag(nil, 99, protowire.BytesType), make([]byte, 400<<10))
+	record.Stamp.Activation.ProtoReflect().SetUnknown(padding) // each file of the directory would get a copy
+	assert.Equal(t, "bad_field", b.do(offer(record)).Details["reason"])
+}
+
+// An older master passes on the fields that it does not know, and accepts the stamp.
+func TestLinkRelease_AnActivationIsNotCheckedBeforeItsVersion(t *testing.T) {
+	for version, accepted := range map[uint32]bool{upgrade.Releases - 1: true, upgrade.Releases: false} {
+		r, boot := emptyRig(t), bootstrap()
+		boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
+		r.mustDo(boot)
+		r.mustDo(createLink(&messages.LinkScope{
+			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
+		}, "a"))
+		stamp := &messages.LinkStamp{Link: 7, TimeUs: 1, Activation: &messages.LinkStamp{}}
+		assert.Equal(t, accepted, r.do(offer(&messages.LinkEntry{Path: "/m/f", Stamp: stamp})).Code == "", version)
+	}
+}
+
+func TestLinkRelease_AnEntryReadsTheFilesOfOneRelease(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	for _, name := range []string{"one", "two", "three"} {
+		a.published(name, 20)
+	}
+	shipReleases(a, b)
+	a.refusesFor("bad_field", enqueue(release.NamePath(llm, "one"), release.NamePath(llm, "two")))
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "two"))
+	b.mustDo(offer(a.deletions().Entries...))
+	assert.Len(t, b.releaseNames(), 2)
+	shipReleases(a, b)
+	assert.Equal(t, []string{"three"}, b.releaseNames())
+}
+
+func TestLinkRelease_FilesOfAReleaseDoNotPassForRecords(t *testing.T) {
+	_, b := releaseRigs(t, false)
+	x := &messages.Release{Name: "one", Id: release.Hash("one")}
+	b.announce(x)
+	b.receiveEmpty(x.Id, ".@/current", release.Meta(x))
+	b.receiveEmpty(x.Id, ".@/names/one", release.Meta(x))
+	b.mustDo(enqueue(llm + ".@/files/" + x.Id + "/f"))
+	assert.Empty(t, b.queued(messages.LinkQueue_LINK_COPY, 0).Entries)
+}
