@@ -109,3 +109,21 @@ func TestLinkRelease_OfConcurrentPublishesTheLaterIsCurrentInBothSites(t *testin
 	require.Equal(t, "later", w.a.latest())
 	require.Len(t, w.a.releaseState(), 3)
 }
+
+func TestLinkRelease_ManyAreCopiedAndDeletedTogether(t *testing.T) {
+	w := newTwoSites(t, linkParams{seed: 27, releases: true})
+	names := []string{"one", "two", "three", "four"}
+	for _, name := range names {
+		w.a.publish(name, smallBytes)
+	}
+	w.addLink()
+	w.inSync()
+	require.Len(t, w.b.releaseFiles(), 4*len(names))
+	w.wan.cuts++
+	for _, name := range names[:3] {
+		w.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, name) })
+	}
+	w.wan.cuts--
+	w.converge()
+	require.Len(t, w.b.releaseFiles(), 4)
+}
