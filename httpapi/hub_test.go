@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -49,7 +50,11 @@ func (s *hubStore) publish(w *world, name string, files map[string]string) (id s
 	s.sequence++
 	r := &messages.Release{Directory: hubRepo, Name: name, Id: fmt.Sprintf("%040x", s.sequence), Order: s.sequence}
 	for path, content := range files {
-		w.stored(releases.StoredPath(r, hubRepo+path), []byte(content))
+		_, err := w.gw.store(&model.PutRequest{
+			Tenant: model.DefaultTenant, Path: releases.StoredPath(r, hubRepo+path),
+			Meta: map[string]string{"sha256": fmt.Sprintf("%x", sha256.Sum256([]byte(content)))},
+		}, []byte(content))
+		require.NoError(w.t, err)
 	}
 	s.all = slices.Insert(s.all, 0, r)
 	return r.Id
