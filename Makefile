@@ -28,6 +28,7 @@ SEED     ?= 1
 # and a run can be repeated.
 FRESH_SEEDS ?= 400
 CLUSTER_SEEDS ?= 80
+ACTOR_SEEDS ?= 20
 LINK_SEEDS ?= 100
 FRESH_LINK_SEEDS ?= 6
 SPACE_SEEDS ?= 1000
@@ -53,8 +54,8 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... 
 
 .DEFAULT_GOAL := build
 .PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
-	sim-cluster sim-links sim-space sim-releases sim-fresh drill-disks drill-upgrade python s3-clients s3-conformance \
-	bench proto lint fuzz clean format size notices unit stories some-stories
+	sim-cluster sim-actors sim-links sim-space sim-releases sim-fresh drill-disks drill-upgrade python s3-clients \
+	s3-conformance bench proto lint fuzz clean format size notices unit stories some-stories
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -157,6 +158,11 @@ sim-cluster:
 	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
 
+# Crashes of single actors.
+sim-actors:
+	TIERCEL_ACTOR_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'TestActorSeeds' ./actors/simtest
+
 # Two clusters with a link between them.
 sim-links:
 	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
@@ -177,6 +183,7 @@ sim-fresh:
 	@$(MAKE) --no-print-directory sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)
 	@echo "clusters: repeat with: make sim-cluster SEED=$(FRESH_SEED) CLUSTER_SEEDS=$(CLUSTER_SEEDS)"
 	@$(MAKE) --no-print-directory sim-cluster SEED=$(FRESH_SEED)
+	@$(MAKE) --no-print-directory sim-actors SEED=$(FRESH_SEED)
 	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
 	@$(MAKE) --no-print-directory sim-space SEED=$(FRESH_SEED) SPACE_SEEDS=$(FRESH_SPACE_SEEDS)
 	@$(MAKE) --no-print-directory sim-releases SEED=$(FRESH_SEED) RELEASE_SEEDS=$(FRESH_RELEASE_SEEDS)

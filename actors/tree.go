@@ -133,6 +133,8 @@ type tree struct {
 	data *Data
 	opt  Options
 	boot uint64 // random per process
+	// gatewayStarts orders the sessions of this process, also across restarts of the root. Each ends the previous one.
+	gatewayStarts uint64
 	// addressWarning is set by the member, and reported by the worker.
 	addressWarning atomic.Pointer[messages.Warning]
 }
@@ -158,7 +160,6 @@ func (t *tree) children() []node.Child {
 	data, opt := t.data, t.opt
 	id := data.Dir.Identity() // the fields used here never change
 	takeover := logconf.Takeover{At: id.TakenOverAt, Self: id.RaftID}
-	lives := uint64(0) // gateway starts; each new session ends the previous one
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
@@ -186,10 +187,10 @@ func (t *tree) children() []node.Child {
 			})
 		}},
 		{Name: "gateway", Producer: func() runtime.Actor {
-			lives++
+			t.gatewayStarts++
 			return gateway.New(gateway.Config{
 				ShownDirectly: data.Lookups.Shown, Pins: &t.pins,
-				Incarnation: id.Incarnation<<20 + lives, Announced: opt.Announced,
+				Incarnation: id.Incarnation<<20 + t.gatewayStarts, Announced: opt.Announced,
 				DefaultBudget: opt.DefaultBudget, QueueBytes: opt.QueueBytes, UploadIdle: opt.UploadIdle,
 			})
 		}},

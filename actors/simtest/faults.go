@@ -152,8 +152,9 @@ func (s *story) failActor() {
 		}
 	}
 	if len(kinds) > 0 && h.node.Up() {
-		of := paths[kinds[s.world.Rand().IntN(len(kinds))]]
-		h.node.Fail(of[s.world.Rand().IntN(len(of))])
+		kind := kinds[s.world.Rand().IntN(len(kinds))]
+		s.count("crash of " + kind)
+		h.node.Fail(paths[kind][s.world.Rand().IntN(len(paths[kind]))])
 	}
 }
 

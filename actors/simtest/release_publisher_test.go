@@ -61,7 +61,7 @@ func (c releaseClient) listStaged(from staged) error {
 	return c.end(o, c.contentOf(from.path, files).String(), err)
 }
 
-// publishAny publishes the plain files, a directory of its own, or a managed staging directory.
+// publishAny publishes the plain files, a separate directory, or a managed staging directory.
 func (c releaseClient) publishAny() error {
 	switch c.world.Rand().IntN(4) {
 	case 0:

@@ -45,7 +45,7 @@ func TestLeases_AllRequestsShareOneThatIsRenewedEveryFewMinutes(t *testing.T) {
 	log.entries, log.err = nil, model.Errorf(model.CodeOverloaded, "lease", "too many")
 	assert.NoError(t, hold("b"), "a read does not depend on the lease")
 	assert.NoError(t, hold("b"))
-	assert.Len(t, log.entries, 1, "each tenant has its own lease, and a failure is not retried at once")
+	assert.Len(t, log.entries, 1, "each tenant has its own lease, and a failure is not retried immediately")
 
 	now = now.Add(retryInterval)
 	log.err = model.Errorf(model.CodeNotFound, "lease", "gone").With(model.DetailReason, model.ReasonNoRelease)

@@ -25,7 +25,7 @@ func (largeStore) MoveDirectory(context.Context, *messages.MoveDirectory) (*mess
 	return &messages.CommandResult{}, nil
 }
 
-// heldTurns has one turn for each owner. A wait for it times out at once.
+// heldTurns has one turn for each owner. A wait for it times out immediately.
 type heldTurns map[string]bool
 
 func (h heldTurns) Wait(_ context.Context, owner string, _ int64) error {

@@ -87,7 +87,7 @@ class Releases:
         return [Release.of(r) for r in self._calls.json("GET", "/releases", query={"directory": directory})["releases"]]
 
     def activate(self, directory: str, name: str, *, if_current: Optional[str] = None) -> Release:
-        """Makes a release current again, and replaces the files of the directory with those of the release."""
+        """Makes a release the current one, and replaces the files of the directory with those of the release."""
         request = _request(directory, name, if_current=if_current)
         return Release.of(self._calls.json("POST", "/releases/activate", request, repeatable=if_current is None))
 
