@@ -153,7 +153,7 @@ const (
 	LinkQuery_CONTENT LinkQuery_Of = 4 // the same with attributes, extents and volumes
 	LinkQuery_FILES   LinkQuery_Of = 5 // the files of the scope in byte order, without attributes
 	LinkQuery_MISSING LinkQuery_Of = 6 // the paths that were offered and have not arrived, in byte order
-	LinkQuery_RELEASE LinkQuery_Of = 7 // the files of the release whose stored directory is the only one of `paths`
+	LinkQuery_RELEASE LinkQuery_Of = 7 // the files of the release whose record is the only one of `paths`
 )
 
 // Enum value maps for LinkQuery_Of.
@@ -213,6 +213,8 @@ func (LinkQuery_Of) EnumDescriptor() ([]byte, []int) {
 // queue row:     e/<id 16 hex>q<queue><since, first_change and change, 16 hex each> -> path
 // floor row:     e/<id 16 hex>r<directory> -> LinkStamp of the newest activation of a release there
 // missing row:   e/<id 16 hex>w<path> -> LinkEntry that was offered, and has not arrived
+// counter row:   e/<id 16 hex>n -> the number of files of missing releases
+// incomplete row: e/<id 16 hex>x<stored directory of the files of a missing release> -> path of its record
 type LinkRow struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	Scope               *LinkScope             `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
