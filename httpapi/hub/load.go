@@ -54,7 +54,9 @@ func endLoad(c *request.Call, t target) { setLoadCookie(c, t, "", -1) }
 // setLoadCookie sets the cookie for the URLs of one repository, and not for those of an organization of the same name.
 func setLoadCookie(c *request.Call, t target, value string, maxAge int) {
 	for _, scope := range []string{t.filesURL(), t.apiURL() + "revision/", t.apiURL() + "tree/"} {
-		cookie := http.Cookie{Name: loadCookie, Value: value, Path: scope, MaxAge: maxAge, HttpOnly: true}
+		cookie := http.Cookie{ //nolint:gosec // it names a release and grants nothing, so it also works without TLS
+			Name: loadCookie, Value: value, Path: scope, MaxAge: maxAge, HttpOnly: true,
+		}
 		c.HTTP.Response.Header.Add("Set-Cookie", cookie.String())
 	}
 }

@@ -79,8 +79,11 @@ func lockDirectory(ctx context.Context, root *os.Root) (unlock func(), err error
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the directory %s: %w", shown(root.Name()), plain(err))
 	}
-	locked := make(chan error, 1)
-	go func() { locked <- waitForLock(dir) }()
+	locked := make(chan struct{})
+	go func() {
+		_ = waitForLock(dir) // without locks, the caller continues unprotected
+		close(locked)
+	}()
 	unlock = func() { _ = dir.Close() }
 	select {
 	case <-locked:
