@@ -280,7 +280,7 @@ func TestStory_AWorkerThatLeftIsNotTakenInAgain(t *testing.T) {
 	require.Nil(t, r.Error)
 	require.True(t, p.story.world.RunUntil(func() bool { return !leaver.node.Up() }, 10*time.Second),
 		"it ends when it hears of it")
-	assert.ErrorContains(t, leaver.node.Halted(), "left")
+	assert.ErrorContains(t, leaver.node.Halted(), "permanently removed")
 	p.story.world.Run(5 * time.Second)
 	assert.False(t, leaver.ready)
 }
