@@ -155,12 +155,13 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 // volume goes at a time.
 func (p *planner) giveUp(v *volume, m *messages.VolumeMember, key JobKey, why string) bool {
 	v.removed = m.Node
+	// The space counts as free while the other copy is read, too, or a rebalance would move further volumes for it.
+	if w := p.workers[m.Node]; w != nil && present(w.State) && (m.Verified || m.Job != 0) {
+		p.free[m.Node] += float64(v.row.SealedEnd)
+	}
 	if !p.hasVerifiedCopy(v, m) {
 		p.uncheckedRemovals = append(p.uncheckedRemovals, uncheckedRemoval{v, m, key})
 		return true
-	}
-	if w := p.workers[m.Node]; w != nil && present(w.State) && (m.Verified || m.Job != 0) {
-		p.free[m.Node] += float64(v.row.SealedEnd)
 	}
 	p.emit(&p.removes, v.step(RemoveReplica, m.Node, key, strings.TrimSpace(why)))
 	return true

@@ -85,7 +85,7 @@ func TestTakeOver_TheStandbyOfTwoNodesGoesOnAndTheOldMasterComesBackAsANewNode(t
 	status, err := old.WaitEnd(procs.Timeout)
 	require.NoError(t, err)
 	assert.Equal(t, 1, status)
-	assert.Contains(t, c.Logs(5), "restart this node with --join")
+	assert.Contains(t, c.Logs(5), "Restart this node with --join")
 	old.Join = standby
 	require.NoError(t, old.Start())
 	require.NoError(t, old.WaitReady(procs.Timeout), "%s", c.Logs(30))
