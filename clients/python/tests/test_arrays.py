@@ -31,17 +31,19 @@ class Checksums(unittest.TestCase):
         c.update(b"123456789")
         self.assertEqual(c.text(), "4waSgw==")
 
-    def test_folding_agrees_with_the_table(self) -> None:
+    def test_every_method_agrees_with_the_table(self) -> None:
+        def text(pieces: list, native: object, numpy: object) -> str:
+            c = _crc32c.Checksum()
+            with mock.patch.multiple(_crc32c, native=native, np=numpy):
+                for piece in pieces:
+                    c.update(piece)
+            return c.text()
+
         for size in (1, 847, 848, 1695, 4099, 13_554, 13_555, 65536, 6777 * 16, _crc32c._BLOCK + 3):
-            data, table = os.urandom(5 + size), _crc32c.Checksum()
-            for start in range(0, len(data), 500):  # too short to be folded
-                table.update(data[start : start + 500])
-            for numpy in (np, None):
-                folded = _crc32c.Checksum()
-                with mock.patch.object(_crc32c, "np", numpy):
-                    folded.update(data[:5])
-                    folded.update(data[5:])
-                self.assertEqual(folded.text(), table.text(), size)
+            data = os.urandom(5 + size)
+            want = text([data[at : at + 500] for at in range(0, len(data), 500)], None, None)  # too short to be folded
+            for method in ((_crc32c.native, None), (None, np), (None, None)):
+                self.assertEqual(text([data[:5], data[5:]], *method), want, (size, method))
 
 
 @unittest.skipUnless(np, "needs numpy")

@@ -1,4 +1,5 @@
-"""CRC-32C (Castagnoli), which the standard library lacks.
+"""CRC-32C (Castagnoli), which the standard library lacks. The package crc32c computes it if it is installed, with the
+processor's instruction. The rest of this file is the fallback.
 
 A CRC is the remainder of the content, read as a polynomial. Subtracting a multiple of the CRC's polynomial does not
 change the remainder, and x^6777 + x^484 + x^100 + 1 is such a multiple. So the front of the content can be cut off and
@@ -9,12 +10,15 @@ numpy folds large content that way, Python's integers fold the rest, and a table
 from __future__ import annotations
 
 import base64
+import contextlib
 from typing import Iterator, List, Tuple, Union
 
+native = np = None
 try:
-    import numpy as np
+    from crc32c import crc32c as native  # type: ignore[no-redef]
 except ImportError:
-    np = None  # type: ignore[assignment]
+    with contextlib.suppress(ImportError):
+        import numpy as np  # type: ignore[no-redef]
 
 Buffer = Union[bytes, bytearray, memoryview]
 
@@ -92,6 +96,9 @@ class Checksum:
 
     def update(self, data: Buffer) -> None:
         view = memoryview(data).cast("B")
+        if native is not None:
+            self._crc = native(view, self._crc ^ 0xFFFFFFFF) ^ 0xFFFFFFFF
+            return
         for start in range(0, len(view), _BLOCK):
             block, crc, table = view[start : start + _BLOCK], self._crc, _TABLE
             if 8 * len(block) > _DEGREE:
