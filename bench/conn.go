@@ -101,14 +101,13 @@ func (c *conn) send(q request) error {
 	if q.stream != nil {
 		size = q.size
 	}
-	signature := ""
+	out := c.out[:0]
 	if c.signer != nil {
-		q.path, signature = c.signer.sign(c.addr, q)
+		out = c.signer.appendHead(out, c.addr, q)
+	} else {
+		out = appendAll(out, q.method, " ", q.path, " HTTP/1.1\r\nHost: ", c.addr, "\r\n")
 	}
-	out := append(c.out[:0], q.method...)
-	out = append(append(append(out, ' '), q.path...), " HTTP/1.1\r\nHost: "...)
-	out = append(append(append(out, c.addr...), "\r\n"...), q.header...)
-	out = append(append(out, c.header...), signature...)
+	out = appendAll(out, q.header, c.header)
 	if size > 0 || q.method == "PUT" || q.method == "POST" {
 		out = append(strconv.AppendInt(append(out, "Content-Length: "...), size, 10), "\r\n"...)
 	}

@@ -24,47 +24,64 @@ type s3Signer struct {
 	mac     hash.Hash // has the key that is derived for scope
 	second  int64     // Unix time of now
 	now     string
+	query   string // of a presigned request, without its signature
+	text    []byte
 }
 
-func (s *s3Signer) sum(text string) []byte {
+// appendAll appends texts to b.
+func appendAll(b []byte, texts ...string) []byte {
+	for _, text := range texts {
+		b = append(b, text...)
+	}
+	return b
+}
+
+// renew derives the key and the texts that depend on the time.
+func (s *s3Signer) renew(at time.Time) {
+	s.second, s.now = at.Unix(), at.UTC().Format("20060102T150405Z")
+	s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request", hmac.New(sha256.New, []byte("AWS4tiercel"))
+	for step := range strings.SplitSeq(s.scope, "/") {
+		s.mac.Write([]byte(step))
+		s.mac = hmac.New(sha256.New, s.mac.Sum(nil))
+	}
+	s.query = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + url.QueryEscape("tiercel/"+s.scope) +
+		"&X-Amz-Date=" + s.now + "&X-Amz-Expires=3600&X-Amz-SignedHeaders=host"
+}
+
+// appendSignature appends the signature of the canonical request that consists of these parts.
+func (s *s3Signer) appendSignature(out []byte, parts ...string) []byte {
+	s.text = appendAll(s.text[:0], parts...)
+	digest := sha256.Sum256(s.text)
+	s.text = hex.AppendEncode(appendAll(s.text[:0], "AWS4-HMAC-SHA256\n", s.now, "\n", s.scope, "\n"), digest[:])
 	s.mac.Reset()
-	s.mac.Write([]byte(text))
-	return s.mac.Sum(nil)
+	s.mac.Write(s.text)
+	return hex.AppendEncode(out, s.mac.Sum(s.text[:0]))
 }
 
-func sha256Hex(b []byte) string {
-	sum := sha256.Sum256(b)
-	return hex.EncodeToString(sum[:])
-}
-
-// sign returns the target of a request and the header lines that sign it.
-func (s *s3Signer) sign(host string, q request) (target, header string) {
-	if at := time.Now(); at.Unix() != s.second { // the client shares the processors with the server, so it saves work
-		s.second, s.now = at.Unix(), at.UTC().Format("20060102T150405Z")
-		s.scope, s.mac = s.now[:8]+"/us-east-1/s3/aws4_request", hmac.New(sha256.New, []byte("AWS4tiercel"))
-		for step := range strings.SplitSeq(s.scope, "/") {
-			s.mac = hmac.New(sha256.New, s.sum(step))
-		}
+// appendHead appends the request line, the Host header and the headers of the signature. It allocates nothing, because
+// the client shares the processors and their caches with the server.
+func (s *s3Signer) appendHead(out []byte, host string, q request) []byte {
+	if at := time.Now(); at.Unix() != s.second {
+		s.renew(at)
 	}
-	now, payload := s.now, "UNSIGNED-PAYLOAD"
+	payload := "UNSIGNED-PAYLOAD"
 	path, query, _ := strings.Cut(q.path, "?")
-	signature := func(rest string) string {
-		canonical := q.method + "\n" + path + "\n" + query + "\nhost:" + host + "\n" + rest + "\n" + payload
-		digest := sha256Hex([]byte(canonical))
-		return hex.EncodeToString(s.sum("AWS4-HMAC-SHA256\n" + now + "\n" + s.scope + "\n" + digest))
-	}
 	if s.presign {
-		query = "X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=" + url.QueryEscape("tiercel/"+s.scope) +
-			"&X-Amz-Date=" + now + "&X-Amz-Expires=3600&X-Amz-SignedHeaders=host"
-		return path + "?" + query + "&X-Amz-Signature=" + signature("\nhost"), ""
+		out = s.appendSignature(appendAll(out, q.method, " ", path, "?", s.query, "&X-Amz-Signature="),
+			q.method, "\n", path, "\n", s.query, "\nhost:", host, "\n\nhost\n", payload)
+		return appendAll(out, " HTTP/1.1\r\nHost: ", host, "\r\n")
 	}
 	if s.payload {
-		payload = sha256Hex(q.body)
+		sum := sha256.Sum256(q.body)
+		payload = hex.EncodeToString(sum[:])
 	}
 	const signed = "host;x-amz-content-sha256;x-amz-date"
-	return q.path, "X-Amz-Date: " + now + "\r\nX-Amz-Content-Sha256: " + payload +
-		"\r\nAuthorization: AWS4-HMAC-SHA256 Credential=tiercel/" + s.scope + ", SignedHeaders=" + signed +
-		", Signature=" + signature("x-amz-content-sha256:"+payload+"\nx-amz-date:"+now+"\n\n"+signed) + "\r\n"
+	out = appendAll(out, q.method, " ", q.path, " HTTP/1.1\r\nHost: ", host, "\r\nX-Amz-Date: ", s.now,
+		"\r\nX-Amz-Content-Sha256: ", payload, "\r\nAuthorization: AWS4-HMAC-SHA256 Credential=tiercel/", s.scope,
+		", SignedHeaders=", signed, ", Signature=")
+	out = s.appendSignature(out, q.method, "\n", path, "\n", query, "\nhost:", host, "\nx-amz-content-sha256:", payload,
+		"\nx-amz-date:", s.now, "\n\n", signed, "\n", payload)
+	return append(out, "\r\n"...)
 }
 
 // s3PartBytes is the part size of the AWS command line and of boto3.

@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -8,6 +9,46 @@ import (
 )
 
 const fileMetaField = 10 // FileRow.meta
+
+// AppendRow appends the same bytes as MarshalDeterministic. It encodes FileRow.meta itself, for the reason given at
+// UnmarshalRow, and changes row temporarily: no other goroutine may read it.
+func AppendRow(to []byte, row proto.Message) ([]byte, error) {
+	file, _ := row.(*FileRow)
+	meta, names := file.GetMeta(), make([]string, 0, 8)
+	for name, value := range meta {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			return deterministic.MarshalAppend(to, row) // returns the error
+		}
+		names = append(names, name)
+	}
+	if len(names) == 0 {
+		return deterministic.MarshalAppend(to, row)
+	}
+	at := len(to)
+	file.Meta = nil
+	to, err := deterministic.MarshalAppend(to, row)
+	if file.Meta = meta; err != nil {
+		return nil, err
+	}
+	for known := len(to) - len(file.unknownFields); at < known; { // fields are in the order of their numbers
+		number, _, size := protowire.ConsumeField(to[at:])
+		if number > fileMetaField {
+			break
+		}
+		at += size
+	}
+	entries := make([]byte, 0, 256)
+	slices.Sort(names)
+	for _, name := range names {
+		value := meta[name]
+		size := 2 + protowire.SizeBytes(len(name)) + protowire.SizeBytes(len(value))
+		entries = protowire.AppendTag(entries, fileMetaField, protowire.BytesType)
+		entries = protowire.AppendVarint(entries, uint64(size))
+		entries = protowire.AppendString(protowire.AppendTag(entries, 1, protowire.BytesType), name)
+		entries = protowire.AppendString(protowire.AppendTag(entries, 2, protowire.BytesType), value)
+	}
+	return slices.Insert(to, at, entries...), nil
+}
 
 // UnmarshalRow is proto.Unmarshal, and may overwrite encoded. It decodes FileRow.meta itself, because the library
 // decodes maps through reflection, which doubles the cost of reading the row of an S3 object.

@@ -243,11 +243,8 @@ func (p *putting) await() error {
 func (p *putting) describe() {
 	p.file.SizeBytes, p.file.Crc32C = uint64(p.size), p.crc
 	if p.req.Late != nil {
-		p.file.Meta = maps.Clone(p.file.Meta)
-		if p.file.Meta == nil {
-			p.file.Meta = make(map[string]string)
-		}
-		maps.Copy(p.file.Meta, p.req.Late())
+		p.file.Meta = p.req.Late()
+		maps.Copy(p.file.Meta, p.req.Meta)
 	}
 }
 

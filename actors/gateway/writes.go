@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -39,11 +38,12 @@ func newPut(m *messages.Put) (*op, error) {
 	return o, checkPut(o.file, key, m.GetBody())
 }
 
-// cloneAttributes copies f, because the gateway may set the tier and a message must not change after it was sent.
+// cloneAttributes makes a shallow copy of f, because the gateway may set the tier and a message must not change after
+// it was sent.
 func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return &messages.FileAttributes{
 		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(),
-		ContentType: f.GetContentType(), Meta: maps.Clone(f.GetMeta()),
+		ContentType: f.GetContentType(), Meta: f.GetMeta(),
 		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(),
 		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(), Lock: f.GetLock(),
 	}

@@ -118,7 +118,7 @@ func (c *Catalog) encode(row proto.Message) string { return string(c.encodeBuf(r
 
 // encodeBuf is encode into a buffer that the next call overwrites.
 func (c *Catalog) encodeBuf(row proto.Message) []byte {
-	buf, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(c.buf[:0], row)
+	buf, err := messages.AppendRow(c.buf[:0], row)
 	if err != nil {
 		c.halt(model.CodeInternal, "a row of type %T cannot be written: %w", row, err)
 		return nil

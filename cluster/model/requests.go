@@ -37,7 +37,8 @@ type PutRequest struct {
 	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
 	// written to disk.
 	Digest hash.Hash
-	// Late returns metadata that is known only when Body has been read to its end; nil: there is none.
+	// Late returns a new map with the metadata that is known only when Body has been read to its end, under other names
+	// than those of Meta; nil: there is none.
 	Late func() map[string]string
 	// Body is read once, to its end, in pieces as credit allows. It must return
 	// io.ErrUnexpectedEOF when it ends before Size.

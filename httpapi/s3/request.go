@@ -100,7 +100,11 @@ func (r *request) parse() error {
 // parseTarget finds the bucket, the key and the query. The signature is verified against the same values.
 func (r *request) parseTarget() (err error) {
 	head := &r.http.Request.Header
-	host, target := string(head.Host()), string(head.RequestURI())
+	headers, target := signature.AppendHeaders(r.space.headers[:0], head), string(head.RequestURI())
+	host, _ := lookup(headers, "host")
+	if host != string(head.Host()) {
+		host = string(head.Host())
+	}
 	if !strings.HasPrefix(target, "/") { // the absolute form, as sent to a proxy
 		_, rest, _ := strings.Cut(target, "://")
 		if target, _ = strings.CutPrefix(rest, host); host == "" || len(target) == len(rest) ||
@@ -109,14 +113,16 @@ func (r *request) parseTarget() (err error) {
 		}
 	}
 	rawPath, query, _ := strings.Cut(target, "?")
-	path, err := url.PathUnescape(rawPath)
+	path, err := unescape(rawPath, url.PathUnescape)
 	if err != nil || strings.Count(query, "&") >= maxParams {
 		return errInvalidURI
 	}
-	for pair := range strings.SplitSeq(query, "&") {
+	for query != "" {
+		var pair string
+		pair, query, _ = strings.Cut(query, "&")
 		name, value, _ := strings.Cut(pair, "=")
-		name, badName := url.QueryUnescape(name)
-		value, badValue := url.QueryUnescape(value)
+		name, badName := unescape(name, url.QueryUnescape)
+		value, badValue := unescape(value, url.QueryUnescape)
 		if badName != nil || badValue != nil {
 			return errInvalidURI
 		}
@@ -126,7 +132,7 @@ func (r *request) parseTarget() (err error) {
 	}
 	r.wire = signature.Request{
 		Method: r.method, Host: host, RawPath: rawPath, Path: path, HostBucket: hostBucket(host, r.Domain),
-		Query: r.query, Header: head, Headers: signature.AppendHeaders(r.space.headers[:0], head),
+		Query: r.query, Header: head, Headers: headers,
 	}
 	if r.bucket, r.key = r.wire.HostBucket, path[1:]; r.bucket == "" {
 		r.bucket, r.key, _ = strings.Cut(path[1:], "/")
@@ -135,6 +141,14 @@ func (r *request) parseTarget() (err error) {
 		return errBucketName.With("BucketName", r.bucket)
 	}
 	return nil
+}
+
+// unescape calls decode, which is slow, only if text may have an escape.
+func unescape(text string, decode func(string) (string, error)) (string, error) {
+	if strings.IndexByte(text, '%') < 0 && strings.IndexByte(text, '+') < 0 {
+		return text, nil
+	}
+	return decode(text)
 }
 
 // hostBucket returns the bucket that a host names, or "".

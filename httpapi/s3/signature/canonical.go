@@ -79,6 +79,9 @@ func (s *scratch) appendHeader(name string) {
 
 // appendCollapsed appends a value without outer spaces and tabs, and with each inner run of them as one space.
 func appendCollapsed(text []byte, value string) []byte {
+	if strings.IndexByte(value, ' ') < 0 && strings.IndexByte(value, '\t') < 0 {
+		return append(text, value...)
+	}
 	for value = strings.Trim(value, " \t"); ; {
 		end := strings.IndexAny(value, " \t")
 		if end < 0 {
@@ -88,21 +91,23 @@ func appendCollapsed(text []byte, value string) []byte {
 	}
 }
 
-func unreserved(c byte) bool {
-	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' ||
-		c == '-' || c == '.' || c == '_' || c == '~'
-}
+// unreserved has the characters that a canonical request does not escape.
+var unreserved = func() (set [256]bool) {
+	for _, c := range "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~" {
+		set[c] = true
+	}
+	return set
+}()
 
 func appendEscaped(text []byte, value string, keepSlash bool) []byte {
 	const digits = "0123456789ABCDEF"
+	plain := 0 // where the characters begin that are not appended yet
 	for i := range len(value) {
-		if c := value[i]; unreserved(c) || keepSlash && c == '/' {
-			text = append(text, c)
-		} else {
-			text = append(text, '%', digits[c>>4], digits[c&15])
+		if c := value[i]; !unreserved[c] && (!keepSlash || c != '/') {
+			text, plain = append(append(text, value[plain:i]...), '%', digits[c>>4], digits[c&15]), i+1
 		}
 	}
-	return text
+	return append(text, value[plain:]...)
 }
 
 // compareEscaped orders two strings as their escaped forms. A percent sign sorts before each unreserved character.
@@ -110,9 +115,9 @@ func compareEscaped(a, b string) int {
 	for i := range min(len(a), len(b)) {
 		switch x, y := a[i], b[i]; {
 		case x == y:
-		case unreserved(x) == unreserved(y):
+		case unreserved[x] == unreserved[y]:
 			return cmp.Compare(x, y)
-		case unreserved(x):
+		case unreserved[x]:
 			return 1
 		default:
 			return -1

@@ -70,9 +70,17 @@ func (s *scratch) sortHeaders() {
 
 // named returns all headers that have a name.
 func (s *scratch) named(name string) []header {
-	first, _ := slices.BinarySearchFunc(s.headers, name, func(h header, name string) int {
-		return strings.Compare(h.name, name)
-	})
+	first := 0
+	for past := len(s.headers); past-first > 8; { // a binary search, until a scan is faster
+		if middle := (first + past) / 2; s.headers[middle].name < name {
+			first = middle + 1
+		} else {
+			past = middle
+		}
+	}
+	for past := min(first+8, len(s.headers)); first < past && s.headers[first].name != name; {
+		first++
+	}
 	end := first
 	for end < len(s.headers) && s.headers[end].name == name {
 		end++

@@ -30,6 +30,15 @@ func parseTimestamp(t string) (at time.Time, valid bool) {
 	return at, err == nil
 }
 
+func isDigits(text string) bool {
+	for i := range len(text) {
+		if text[i] < '0' || text[i] > '9' {
+			return false
+		}
+	}
+	return true
+}
+
 // credential is an access key and its scope, day/region/s3/aws4_request.
 type credential struct{ access, scope, day string }
 
@@ -47,7 +56,7 @@ func parseCredential(text string) (c credential, fault string) {
 	case terminal != "aws4_request":
 		return c, fmt.Sprintf(`incorrect terminal %q. This endpoint uses "aws4_request".`, terminal)
 	}
-	if _, valid := parseTimestamp(day + "T000000Z"); !valid {
+	if len(day) != len("yyyyMMdd") || !isDigits(day) {
 		return c, fmt.Sprintf(`incorrect date format %q. This date in the credential must be in the format "yyyyMMdd".`,
 			day)
 	}
