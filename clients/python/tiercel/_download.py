@@ -8,11 +8,12 @@ import uuid
 from typing import Any, BinaryIO, Dict, Optional, Union
 
 from ._calls import Backoff, Calls
-from ._crc32c import Checksum
+from ._crc32c import Checksum, native
 from .errors import Corrupt, InvalidArgument, OutcomeUnknown, PreconditionFailed, TiercelError
 from .types import FileInfo
 
-PIECE = 4 << 20  # with smaller pieces, parallel downloads spend their time waiting for the GIL
+# Small pieces stay in the processor's cache. Without the package crc32c, they make downloads wait for the GIL.
+PIECE = 512 << 10 if native else 4 << 20
 
 
 def content(
