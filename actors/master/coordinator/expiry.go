@@ -56,8 +56,12 @@ func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterS
 	if status.Applied < x.applied {
 		return
 	}
-	if x.dueMs = 0; status.ExpireAfterMs > 0 {
-		x.dueMs = logged + status.ExpireAfterMs
+	// Every command advances the logged time. It must not postpone an Expire, or a busy cluster would never log one.
+	switch due := logged + status.ExpireAfterMs; {
+	case status.ExpireAfterMs == 0:
+		x.dueMs = 0
+	case x.dueMs == 0 || due < x.dueMs:
+		x.dueMs = due
 	}
 	c.onExpiryDue(ctx, false)
 }
