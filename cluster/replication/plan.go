@@ -41,6 +41,9 @@ type planner struct {
 	hosts   int                // of the workers that can hold copies
 	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
 	jobs    jobs
+	// unfinished has the size of the copies that each worker is writing. free counts their written part twice, because
+	// the worker's report includes it already.
+	unfinished map[string]float64
 	// incoming counts the copies that each worker receives, and total all of them. Both include copies that wait for
 	// their turn.
 	incoming               map[string]int
@@ -54,7 +57,7 @@ type planner struct {
 func newPlanner(in Input) *planner {
 	p := &planner{
 		in: in, workers: make(map[string]*Worker, len(in.Workers)), free: make(map[string]float64),
-		incoming: make(map[string]int),
+		incoming: make(map[string]int), unfinished: make(map[string]float64),
 	}
 	p.jobs = newJobs(in.Jobs)
 	hosts := make(map[string]bool)
@@ -103,6 +106,7 @@ func (p *planner) underWay(v *volume) {
 			continue
 		}
 		p.free[m.Node] -= float64(v.row.SealedEnd)
+		p.unfinished[m.Node] += float64(v.row.SealedEnd)
 		if p.isRebalance(m.Job) {
 			if from := p.surplus(v, append(nodesOf(v.good), m.Node), m.Node); from != "" {
 				p.free[from] += float64(v.row.SealedEnd)

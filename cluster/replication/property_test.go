@@ -32,6 +32,8 @@ type world struct {
 	healed   int
 	planned  replication.Output
 	reported []replication.Worker // as of the latest heartbeats; nil if all changes are reported immediately
+	// written has the bytes of unfinished copies that are on their disks; nil if a copy is written in one round.
+	written map[replication.Copy]uint64
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -84,7 +86,7 @@ func (w *world) input() replication.Input {
 	}
 	i.Jobs, i.Tiers, i.PerWorker, i.Total = w.jobs, w.tiers, 2, 4
 	i.Brake, i.Failed, i.JustVerified = w.brake, w.failed, w.sound
-	if w.reported != nil {
+	if w.reported != nil || w.written != nil {
 		i.Settings = &messages.Settings{RebalanceSpread: 0.01}
 	}
 	return i
@@ -166,11 +168,16 @@ func (w *world) apply(s replication.Step) {
 		copied := replication.Copy{Volume: s.Volume, Node: s.Node}
 		if !w.calmed && w.r.IntN(5) == 0 {
 			w.failed[copied] = "disk error"
+		} else if w.written != nil && w.r.IntN(4) > 0 {
+			part := (row.SealedEnd - w.written[copied]) / 2
+			w.written[copied] += part
+			w.use(disk, part)
 		} else if w.source(row, m) {
 			m.Verified, m.Damaged, w.sound[copied] = true, false, true
 			if m.Job != 0 {
-				w.use(disk, row.SealedEnd)
+				w.use(disk, row.SealedEnd-w.written[copied])
 			}
+			delete(w.written, copied)
 		}
 	case replication.Check:
 		w.check(row, row.Members[at], s)

@@ -202,16 +202,18 @@ func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 	return to
 }
 
-// improvesBalance reports whether a move brings the used shares of two workers closer together without swapping their
-// roles, and the new disk suits the tier as well as the old one.
+// improvesBalance reports whether a move brings the used shares of two workers closer together, and the new disk
+// suits the tier as well as the old one.
 func (p *planner) improvesBalance(v *volume, from, to string) bool {
 	a, b, bytes := p.workers[from], p.workers[to], float64(v.row.SealedEnd)
-	before := p.used(from) - p.used(to)
-	if before < threshold(p.in.Settings)/2 {
+	before := p.leastUsed(from) - p.used(to)
+	margin := threshold(p.in.Settings) / 2
+	if before < margin {
 		return false
 	}
 	down, up := bytes/float64(a.Total), bytes/float64(b.Total)
-	if down >= before || up >= before || down+up >= 2*before {
+	// If the move overshoots, the difference must shrink by the margin, or rounding or a few writes would reverse it.
+	if down >= before || up >= before || down+up-before > before-margin {
 		return false
 	}
 	if v.tier == model.TierRebuildable {

@@ -66,6 +66,18 @@ func TestPlan_AMoveEndsWithTheCopyOnTheFullWorker(t *testing.T) {
 	})
 }
 
+func TestPlan_ACopyThatWaitsToBeGivenUpIsNoReasonForAnotherMove(t *testing.T) {
+	moved := volume(1, "a b", tierOf(3), length(100*gib), by("b", 90)) // without its copy on a, both are half full
+	list := workers(worker("a", free(400*gib)), worker("b"))
+	both, job := rows(moved, volume(2, "a", tierOf(3), length(50*gib))), jobsOf(running(90, rebalance, ""))
+	runStories(t, []story{
+		{name: "the other copy is read first", workers: list, rows: both, jobs: job,
+			steps: []string{"check 1 b for REBALANCE"}, views: []string{"REBALANCE"}},
+		{name: "it was read", workers: list, rows: both, jobs: job, change: sound("b"),
+			steps: []string{"remove 1 a for REBALANCE"}, views: []string{"REBALANCE"}},
+	})
+}
+
 func TestPlan_MovesOnlyWhatHelps(t *testing.T) {
 	full, job := free(100*gib), jobsOf(running(90, rebalance, ""))
 	ssd, hdd := worker("a", full), worker("b", free(900*gib), func(w *replication.Worker) { w.DiskType = "hdd" })

@@ -132,6 +132,15 @@ func (p *planner) used(node string) float64 {
 	return 0
 }
 
+// leastUsed returns a lower bound of used. Only a worker that is too full by this bound should lose a copy, or each
+// copy that it receives would cause a move in the other direction.
+func (p *planner) leastUsed(node string) float64 {
+	if w := p.workers[node]; w != nil {
+		return usedShare(p.free[node]+p.unfinished[node], w.Total)
+	}
+	return 0
+}
+
 // canGiveUp applies the rule of cluster/catalog, which would refuse other removals.
 func (p *planner) canGiveUp(v *volume, m *messages.VolumeMember) bool {
 	return len(v.sources(m.Node)) >= p.needed(v, m)
