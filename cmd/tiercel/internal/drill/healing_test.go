@@ -282,10 +282,21 @@ func (h *healing) explained(path string) {
 	if r.Tier.Achieved == 1 {
 		assert.GreaterOrEqual(h.t, r.Tier.Durable, 3, "tier 1 is on N+1 disks")
 	}
+	// Explain describes the present. A worker that has stalled since the write is suspect for a while.
 	refused := map[string]string{}
-	for _, w := range e.Workers {
-		refused[w.ID] = w.Refusal
-	}
+	procs.Until(procs.Timeout, func() bool {
+		e.Workers = nil
+		require.NoError(h.t, h.c.Soon(h.via, "/cluster/placement/explain?path="+path, &e))
+		for _, w := range e.Workers {
+			refused[w.ID] = w.Refusal
+		}
+		for _, replica := range r.Replicas {
+			if refused[replica.ID] == "suspect" {
+				return false
+			}
+		}
+		return true
+	})
 	for _, replica := range r.Replicas {
 		assert.Contains(h.t, []string{"", "same_host"}, refused[replica.ID], "%s is on %s", path, replica.ID)
 	}
