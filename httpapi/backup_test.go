@@ -116,7 +116,7 @@ func TestStatus_SaysHowMuchARecoveryWouldMiss(t *testing.T) {
 
 func TestBackup_ReportsTheProgressOfItsSnapshotOnlyOnRequest(t *testing.T) {
 	w := inMemory(t, Config{})
-	w.gw.backup.content, w.gw.backup.polls = []byte("catalog"), 3
+	w.gw.backup.content, w.gw.backup.polls = []byte("catalog"), 4 // the first only names the pin
 	const request = "GET " + request.BasePath + "/cluster/backup HTTP/1.1\r\nHost: t\r\n"
 	assert.Equal(t, "catalog", string(w.raw(request+"\r\n").body))
 	pending := "0"

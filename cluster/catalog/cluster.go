@@ -128,6 +128,7 @@ func (c *Catalog) masterStarted(e entry, started *messages.MasterStarted) *messa
 	if n := len(row.TermStarts); n > maxTermStarts {
 		row.TermStarts = row.TermStarts[n-maxTermStarts:]
 	}
+	c.inheritPins(e, row)
 	c.setCluster(row)
 	c.record(e, messages.EventRow_MASTER_ELECTED, &event{Worker: node, Subject: old.Master, Election: started.Election})
 	return &messages.CommandResult{Version: e.index}

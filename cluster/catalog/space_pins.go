@@ -5,11 +5,16 @@ import (
 
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// unfinishedPinSeconds is how long the pin of a backup lasts while its snapshot makes no progress.
-const unfinishedPinSeconds = 30
+const (
+	// unfinishedPinSeconds is how long the pin of a backup lasts while its snapshot makes no progress.
+	unfinishedPinSeconds = 30
+	// inheritedPinSeconds is how long such a pin lasts under a new master, unless its backup continues there.
+	inheritedPinSeconds = 10
+)
 
 // setPin makes, renews, completes or releases the pin of a backup. The result's id is 0 if the backup gets no pin.
 func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult {
@@ -41,6 +46,17 @@ func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult 
 	}
 	c.setCluster(cluster)
 	return &messages.CommandResult{Id: pin.Id, ModifiedUnixMs: pin.UntilUnixMs}
+}
+
+// inheritPins shortens the unfinished pins in the cluster row of a new master. They hold all volumes, and the previous
+// master may not have told anyone their ids.
+func (c *Catalog) inheritPins(e entry, cluster *messages.ClusterRow) {
+	const leftMs = inheritedPinSeconds * 1000
+	for _, pin := range cluster.Pins {
+		if pin.Snapshot == 0 && pin.ExpiresAtMs > c.expiry.RunningMs+leftMs && c.since(upgrade.InheritedPins) {
+			pin.ExpiresAtMs, pin.UntilUnixMs = c.expiry.RunningMs+leftMs, e.cmd.ProposedUnixMs+leftMs
+		}
+	}
 }
 
 // expirePins removes the pins whose time is over.

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/settings"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -46,4 +47,20 @@ func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 	assert.Zero(t, r.mustDo(setPin(&messages.SetPin{})).Id, "the backup continues without a pin")
 	assert.Len(t, r.c.Cluster().Pins, catalog.MaxBackupPins)
 	r.mustDo(setPin(&messages.SetPin{Id: r.c.Cluster().Pins[0].Id}))
+}
+
+func TestBackupPin_ThatIsUnfinishedEndsSoonUnderANewMasterUnlessItIsRenewed(t *testing.T) {
+	for version, wantMs := range map[uint32]uint64{upgrade.InheritedPins - 1: 30_000, upgrade.InheritedPins: 10_000} {
+		r := rigOfVersion(t, version, "c-1")
+		r.mustDo(withSettings(settings.Defaults()))
+		leftMs := func(i int) uint64 { return r.c.Cluster().Pins[i].ExpiresAtMs - r.c.Expiry().RunningMs }
+		unfinished := r.mustDo(setPin(&messages.SetPin{})).Id
+		r.mustDo(setPin(&messages.SetPin{Id: r.mustDo(setPin(&messages.SetPin{})).Id, Snapshot: r.index}))
+		keptMs := leftMs(1)
+		r.mustDo(masterStarted("n-1", 5))
+		assert.Equal(t, wantMs, leftMs(0), "the unfinished pin in version %d", version)
+		assert.Equal(t, keptMs, leftMs(1))
+		r.mustDo(setPin(&messages.SetPin{Id: unfinished}))
+		assert.EqualValues(t, 30_000, leftMs(0))
+	}
 }

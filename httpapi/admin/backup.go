@@ -82,7 +82,7 @@ func Backup(c *request.Call) error {
 const headerPending = "X-Backup-Pending"
 
 // prepareBackup waits for the snapshot as long as it makes progress. For a client that polls, it returns after each
-// step of progress, with Pending set.
+// step of progress, with Pending set. The first reply is no such step: it only names the pin.
 func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err error) {
 	pending, polls := uint64(0), string(c.HTTP.Request.Header.Peek(headerPending))
 	if polls != "" {
@@ -93,7 +93,7 @@ func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err erro
 	for {
 		made, err = request.Operate[*messages.PrepareBackupReply](c,
 			&messages.PrepareBackup{Polls: true, Pending: pending})
-		if err != nil || made.Pending == 0 || polls != "" {
+		if err != nil || made.Pending == 0 || polls != "" && pending != 0 {
 			return made, err
 		}
 		pending = made.Pending

@@ -76,6 +76,10 @@ func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.Comm
 	case o.Result.GetCode() != "":
 		a.answerBackup(ctx, b, nil, o.Result.Err("backup"))
 		return
+	case b.polls && o.Result.GetId() != 0:
+		// The sender asks again with the pin's id. If it must then turn to a new master, it keeps this pin.
+		a.endBackup(ctx, b, &messages.PrepareBackupReply{Pending: o.Index})
+		return
 	default:
 		b.index = o.Index
 	}
@@ -133,13 +137,11 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 // extendBackups tells the senders that the snapshot makes progress. They ask again, so that no single request outlasts
 // the time limits on its way.
 func (a *Archive) extendBackups(ctx *runtime.Context) {
-	a.backups = slices.DeleteFunc(a.backups, func(b *backupWait) bool {
-		if b.index == 0 || !b.polls || b.taken != nil {
-			return false
+	for _, b := range slices.Clone(a.backups) {
+		if b.index != 0 && b.polls && b.taken == nil {
+			a.endBackup(ctx, b, &messages.PrepareBackupReply{Pending: b.index})
 		}
-		ctx.Send(b.to, &messages.PrepareBackupReply{Header: messages.ReplyHeader(b.header), Pending: b.index})
-		return true
-	})
+	}
 }
 
 // backupTaken continues the backups whose index the snapshot includes, and requests another one for the others.
@@ -162,22 +164,28 @@ func (a *Archive) backupTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 	}
 }
 
-// answerBackup ends a request.
+// answerBackup sends the result of a backup. It releases the pin of one that has failed.
 func (a *Archive) answerBackup(ctx *runtime.Context, b *backupWait, pin *messages.BackupPin, err error) {
-	a.backups = slices.DeleteFunc(a.backups, func(other *backupWait) bool { return other == b })
-	ctx.Send(b.to, &messages.PrepareBackupReply{
-		Header: messages.ReplyHeader(b.header), Error: messages.FromError(err), Index: b.taken.GetIndex(),
-		Term: b.taken.GetTerm(), ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation, Pin: pin,
+	if err != nil && b.index != 0 {
+		a.releasePin(ctx, b.index)
+	}
+	a.endBackup(ctx, b, &messages.PrepareBackupReply{
+		Error: messages.FromError(err), Index: b.taken.GetIndex(), Term: b.taken.GetTerm(),
+		ClusterId: a.cfg.ClusterID, Generation: a.cfg.Generation, Pin: pin,
 	})
+}
+
+// endBackup replies to a request and forgets it.
+func (a *Archive) endBackup(ctx *runtime.Context, b *backupWait, reply *messages.PrepareBackupReply) {
+	a.backups = slices.DeleteFunc(a.backups, func(other *backupWait) bool { return other == b })
+	reply.Header = messages.ReplyHeader(b.header)
+	ctx.Send(b.to, reply)
 }
 
 func (a *Archive) sweepBackups(ctx *runtime.Context) {
 	now := ctx.Now()
 	for _, b := range slices.Clone(a.backups) {
 		if now.Sub(b.since) > backupTimeout {
-			if b.taken != nil { // the command that completes its pin may still be applied
-				a.releasePin(ctx, b.index)
-			}
 			a.answerBackup(ctx, b, nil,
 				model.Errorf(model.CodeUnavailable, "backup",
 					"the snapshot of the catalog has made no progress for %v; try again", backupTimeout))

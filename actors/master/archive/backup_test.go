@@ -144,3 +144,17 @@ func TestBackup_ReleasesAPinThatIsCompletedAfterItsTimeout(t *testing.T) {
 	r.commit(1, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10}})
 	require.True(t, r.commands[len(r.commands)-1].GetSetPin().GetRelease(), "a failed backup keeps its pin for a day")
 }
+
+func TestBackup_ThatPollsLearnsItsPinBeforeItsSnapshot(t *testing.T) {
+	r := newBackupRig(t, &messages.PrepareBackup{Polls: true})
+	r.commit(0, pinMade(10))
+	require.Len(t, r.replies, 1, "a request that is repeated after a failover would make a second pin")
+	assert.EqualValues(t, 10, r.replies[0].Pending)
+}
+
+func TestBackup_WhoseSnapshotFailsReleasesItsPin(t *testing.T) {
+	r := newBackupRig(t, &messages.PrepareBackup{})
+	r.commit(0, pinMade(10))
+	r.send(&messages.SnapshotTaken{Index: 12, Error: messages.FromError(model.Errorf(model.CodeInternal, "", "disk"))})
+	r.wantCommand(1, &messages.SetPin{Id: 10, Release: true})
+}
