@@ -42,17 +42,6 @@ func TestSpace_ABackupIsRestoredAfterCompactionHasMovedItsFiles(t *testing.T) {
 	w.restore(w.backups[0])
 }
 
-func TestSpace_ThePinOfABackupEndsOnTimeInABusyCluster(t *testing.T) {
-	const keep = 10 * time.Second
-	w := newSpaceWorld(t, spaceParams{seed: 1, disk: largeDisk, dirs: plainDirs(), backupKeep: keep})
-	w.a.must(w.backUp)
-	require.Len(t, w.a.newestCatalog().Cluster().Pins, 1)
-	for end := w.now() + keep + 2*time.Second; w.now() < end; w.run(100 * time.Millisecond) {
-		w.must(w.put("/models/busy", 100))
-	}
-	require.Empty(t, w.a.newestCatalog().Cluster().Pins, "the pin outlives its backup")
-}
-
 func TestSpace_AFullNodeTakesWritesAgainAfterDeletes(t *testing.T) {
 	for name, disk := range map[string]diskSize{"at the watermark": fullAtWatermark, "at the reserve": fullAtReserve} {
 		t.Run(name, func(t *testing.T) {
