@@ -41,7 +41,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
 			"no heartbeat from %s; start them, or remove them from the cluster if they are lost",
-			namedOf(g.master.Silent, int(n))))
+			warning.NamedOf(g.master.Silent, int(n))))
 	}
 	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
 		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
@@ -141,12 +141,4 @@ func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
 	return warning.RecoveryScan.Each(fmt.Sprintf("%d volumes may hold content that is newer than the recovered "+
 		"catalog; it goes to /lost+found when they are scanned. Start all old workers with --join, and remove those "+
 		"that will not return", count))
-}
-
-// namedOf joins the names, and adds "and N more" if count exceeds their number.
-func namedOf(named []string, count int) string {
-	if more := count - len(named); more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(named, ", "), more)
-	}
-	return strings.Join(named, ", ")
 }

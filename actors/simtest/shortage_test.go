@@ -139,3 +139,31 @@ func TestStory_AWorkerThatFallsSilentIsNamedUntilItIsBack(t *testing.T) {
 		return len(s.Warnings) == 0 && s.State == "healthy"
 	}, time.Minute))
 }
+
+func TestStory_ANewMasterNamesTheDeadOneFromItsFirstStatus(t *testing.T) {
+	p := newClusterProbe(t, 34, 3)
+	p.story.world.Run(time.Minute)
+	gone := p.story.master()
+	p.host = p.story.hosts[0]
+	if p.host == gone {
+		p.host = p.story.hosts[1]
+	}
+	gone.turnOff(false)
+	unconfirmed := 0
+	for range 200 {
+		p.story.world.Run(100 * time.Millisecond)
+		s := p.status()
+		if s.State == "no_master" || s.Leader == string(gone.name) {
+			continue
+		}
+		texts := strings.Join(warning.Texts(s.Warnings), "\n")
+		require.Contains(t, texts, string(gone.name), "the state is %s", s.State)
+		if strings.Contains(texts, "no heartbeat from") {
+			assert.NotContains(t, texts, "has not heard from")
+			assert.Positive(t, unconfirmed, "before the worker counts as silent")
+			return
+		}
+		unconfirmed++
+	}
+	t.Fatal("the dead master never counts as silent")
+}

@@ -102,3 +102,11 @@ func In(report *messages.CapacityReport) []*messages.Warning {
 	}
 	return Other.Each(report.Notices...)
 }
+
+// NamedOf joins the names, and adds "and N more" if count exceeds their number.
+func NamedOf(named []string, count int) string {
+	if more := count - len(named); more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(named, ", "), more)
+	}
+	return strings.Join(named, ", ")
+}

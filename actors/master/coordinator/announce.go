@@ -52,7 +52,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(),
 		Incarnation: ctx.Runtime().Incarnation(), Space: c.space,
 	}
-	m.Capacity, m.Roster, m.RosterAfter = c.capacity(), c.roster.Newest(), after
+	m.Capacity, m.Roster, m.RosterAfter = c.capacity(ctx), c.roster.Newest(), after
 	m.Silent, m.SilentWorkers = c.silent(ctx.Now())
 	var upTo uint64
 	if m.Peers, upTo = c.roster.After(after, limit); upTo < m.Roster {
@@ -80,6 +80,26 @@ func (c *Coordinator) silent(now time.Time) (named []string, count uint32) {
 		}
 	}
 	return named, count
+}
+
+// unreported returns a warning about the healthy workers from which a new master has no report yet. It covers the time
+// before they count as silent, which also makes reads fail early.
+func (c *Coordinator) unreported(ctx *runtime.Context) []*messages.Warning {
+	if ctx.Now().Sub(c.since) >= silentFor {
+		return nil
+	}
+	var nodes []string
+	for i, node := range c.Nodes {
+		if c.Rows[i].State == messages.WorkerState_HEALTHY && c.Space[node] == nil &&
+			node != string(ctx.Runtime().Node()) {
+			nodes = append(nodes, node)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	return warning.WorkersUnreported.Each("the new master has not heard from " +
+		warning.NamedOf(nodes[:min(len(nodes), workers.MaxNamed)], len(nodes)) + " yet; check again in a few seconds")
 }
 
 // announce sends the announcement to the member actor of every node, this one first.
@@ -117,11 +137,12 @@ func (c *Coordinator) onMasterQuery(ctx *runtime.Context, m *messages.MasterRead
 	ctx.Request(actor.NewPID(from.Address, messages.MemberPath), c.announcement(ctx, m.Roster, limit))
 }
 
-// capacity sums up the disks of all workers. The first sum also has the warnings about clocks.
-func (c *Coordinator) capacity() []*messages.CapacityReport {
+// capacity sums up the disks of all workers. The first sum also has the warnings of the coordinator.
+func (c *Coordinator) capacity(ctx *runtime.Context) []*messages.CapacityReport {
 	sums := c.Capacity()
 	if len(sums) > 0 {
 		warning.AddTo(sums[0], warning.ClockWrong.Each(c.wrongClocks...))
+		warning.AddTo(sums[0], c.unreported(ctx))
 	}
 	return sums
 }

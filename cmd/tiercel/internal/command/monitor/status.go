@@ -46,7 +46,11 @@ none, or if no node answers.`,
 func (s clusterStatus) table() string {
 	var b strings.Builder
 	row := cli.RowPrinter(&b, 10)
-	row("state", "%s", cmp.Or(s.State, "unknown"))
+	if s.State == "healthy" && s.warns(warning.WorkersUnreported) {
+		row("state", "healthy, not confirmed yet")
+	} else {
+		row("state", "%s", cmp.Or(s.State, "unknown"))
+	}
 	row("cluster", "%s", cmp.Or(s.ClusterID, "unknown"))
 	if m := s.Master; m != nil && m.WorkerID != "" {
 		since := ""
@@ -90,15 +94,22 @@ func (s clusterStatus) table() string {
 	return b.String()
 }
 
+// warns reports whether the status has a warning of this kind.
+func (s clusterStatus) warns(kind warning.Kind) bool {
+	return slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == kind.Code })
+}
+
 func (s clusterStatus) workers() string {
 	w := s.Workers
 	if w == nil {
 		return "unknown"
 	}
 	// A worker is silent long before its missed heartbeats change its state.
-	silent := slices.ContainsFunc(s.Warnings, func(w api.Warning) bool { return w.Code == warning.WorkersSilent.Code })
-	if silent && w.Healthy != nil && *w.Healthy == w.Total {
+	switch allHealthy := w.Healthy != nil && *w.Healthy == w.Total; {
+	case allHealthy && s.warns(warning.WorkersSilent):
 		return fmt.Sprintf("%d: not all are responding", w.Total)
+	case allHealthy && s.warns(warning.WorkersUnreported):
+		return fmt.Sprintf("%d: not all have reported to the new master", w.Total)
 	}
 	var states []string
 	count := func(name string, counts ...*int) {

@@ -24,3 +24,11 @@ func TestStatus_MarksMissingPartsAsUnknown(t *testing.T) {
 		assert.Contains(t, table, want)
 	}
 }
+
+func TestStatus_SaysThatANewMasterHasNotHeardFromAllWorkers(t *testing.T) {
+	s := clusterStatus{State: "healthy", Workers: &api.StatusWorkers{Total: 3, Healthy: new(3)}}
+	assert.Contains(t, s.table(), "state      healthy\n")
+	s.Warnings = []api.Warning{{Code: "workers_unreported"}}
+	assert.Contains(t, s.table(), "state      healthy, not confirmed yet\n")
+	assert.Equal(t, "3: not all have reported to the new master", s.workers())
+}
