@@ -3,8 +3,10 @@ package manage
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	tiercel "tiercel/clients/go"
+	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/cmd/tiercel/internal/cli/jobview"
 	"tiercel/cmd/tiercel/internal/config"
@@ -74,16 +76,18 @@ func startCommand(
 
 func drainCommand() *cli.Command {
 	var (
-		w              jobview.Watch
-		dryRun, cancel bool
+		w                   jobview.Watch
+		dryRun, cancel, yes bool
 	)
 	cmd := cli.Client(&cli.Command{
 		Use:   "drain WORKER",
 		Short: "Empty a worker, so that it can be removed",
 		Long: `The worker gets no new data. Each of its copies is removed after it has been copied
-elsewhere. If fewer hosts remain than a tier wants copies, the drain warns and leaves one
-copy on each remaining host. When the worker is empty, 'tiercel workers remove' removes it
-permanently. --cancel lets it accept new data again; moved copies do not move back.`,
+elsewhere. When the worker is empty, 'tiercel workers remove' removes it permanently.
+--cancel lets it accept new data again; moved copies do not move back.
+
+If too few hosts would remain for the copies of a tier, or for failover, the command says so
+and starts nothing. With --yes it drains anyway, and leaves one copy on each remaining host.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
   tiercel drain store-2 --cancel`,
@@ -93,6 +97,11 @@ permanently. --cancel lets it accept new data again; moved copies do not move ba
 		}
 		if dryRun && cancel || (dryRun || cancel) && w.On {
 			return cli.Usagef("only one of --dry-run, --cancel and --watch can be given")
+		}
+		if !cancel && !dryRun && !yes {
+			if err := checkRemainingHosts(c, c.Args[0]); err != nil {
+				return err
+			}
 		}
 		if !cancel {
 			answer, err := c.Conn.Drain(c.KeepRaw(), c.Args[0], dryRun)
@@ -109,7 +118,22 @@ permanently. --cancel lets it accept new data again; moved copies do not move ba
 	w.AddTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would move, and what blocks the drain")
 	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the drain, so that the worker accepts new data")
+	cmd.Flags().BoolVar(&yes, "yes", false, "drain even if too few hosts remain for all copies or for failover")
 	return cmd
+}
+
+// checkRemainingHosts returns an error if a dry run warns of a shortage that the drain would cause.
+func checkRemainingHosts(c *cli.Call, worker string) error {
+	trial, err := c.Conn.Drain(c.Context(), worker, true)
+	if err != nil || trial.Plan == nil || len(trial.Plan.Warnings) == 0 {
+		return err
+	}
+	return model.Errorf(model.CodeConflict, "drain "+worker, `not started, because too few hosts would remain:
+  - %s
+Add a node on another host first ('tiercel server --join ADDRESS'), or accept this with --yes.
+With --yes, the data keeps at most one copy on each remaining host. The drain cannot finish while
+fewer hosts remain than the min_copies of a tier ('tiercel tier show').`,
+		strings.Join(trial.Plan.Warnings, "\n  - "))
 }
 
 // parseRate reads a limit such as 50MiB/s; an empty string is 0, which means no per-job limit.
