@@ -26,7 +26,7 @@ func (s *sources) install(opt Options, b *base) (err error) {
 	report := &s.report
 	for i, d := range s.dirs {
 		report.Dirs = append(report.Dirs,
-			DirReport{Name: d.name, Node: d.id, Founder: i == 0 && b != nil, Volumes: len(d.states)})
+			DirReport{Name: d.name, Node: d.id, Voter: i == 0 && b != nil, Volumes: len(d.states)})
 	}
 	if !opt.Apply {
 		return nil
@@ -35,7 +35,7 @@ func (s *sources) install(opt Options, b *base) (err error) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err
 		}
-		if report.Dirs[i].Founder {
+		if report.Dirs[i].Voter {
 			err = newLog(d.dir, b, report, opt.Random)
 		} else {
 			err = becomeWorker(d.dir, report.Generation, opt.Random)

@@ -70,7 +70,7 @@ type Report struct {
 type DirReport struct {
 	Name    string       `json:"name"`
 	Node    model.NodeID `json:"node"`
-	Founder bool         `json:"founder"`
+	Voter   bool         `json:"founder"` // it is the only voter of the new log
 	Volumes int          `json:"volumes"`
 	Aside   string       `json:"aside,omitempty"` // where its old log is now; "" if it had none
 }

@@ -69,3 +69,24 @@ func TestRecover_AnExportOfNothingSaysSoAndLeavesNoFile(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, left, "no empty file, which would look like one with pieces")
 }
+
+func TestOfflineCommands_TakeTheDataDirectoryFromAConfigFile(t *testing.T) {
+	dir := t.TempDir()
+	data, file := filepath.Join(dir, "data"), filepath.Join(dir, "node.yaml")
+	c := &shell{t: t}
+	for _, command := range []string{"recover", "takeover", "fsck"} {
+		require.NoError(t, os.WriteFile(file, []byte("rack: a\ndata-dir: "+data+"\n"), 0o600))
+		o := c.run(command, "--config", file)
+		assert.Equal(t, c.run(command, "--data-dir", data), o, command)
+		assert.Contains(t, o.stderr, data, command)
+
+		o = c.run(command, "--config", file, "--data-dir", data)
+		assert.Equal(t, cli.ExitUsage, o.status, command)
+		assert.Contains(t, o.stderr, "cannot be used together", command)
+
+		require.NoError(t, os.WriteFile(file, []byte("rack: a\n"), 0o600))
+		o = c.run(command, "--config", file)
+		assert.Equal(t, cli.ExitUsage, o.status, command)
+		assert.Contains(t, o.stderr, "data-dir ("+file+"): must name a directory", command)
+	}
+}

@@ -256,3 +256,15 @@ func scalar(n yaml.Node) (string, bool) {
 	}
 	return n.Value, n.Kind == yaml.ScalarNode && n.ShortTag() != "!!null"
 }
+
+// DataDirOf returns the data directory that a node's YAML file names.
+func DataDirOf(path string) (dir string, err error) {
+	file, problems := loadFile(path)
+	if len(problems) > 0 {
+		return "", problems
+	}
+	if err := parseDir(&dir, file.values.String("data-dir")); err != nil {
+		return "", fmt.Errorf("data-dir (%s): %w", path, err)
+	}
+	return dir, nil
+}

@@ -40,7 +40,7 @@ func actedOn(c *cli.Call, r *recovery.Report, subcommand string, failed error) {
 		if r.Generation != 0 {
 			said = append(said, fmt.Sprintf("generation %d", r.Generation))
 		}
-		if d.Founder {
+		if d.Voter {
 			said[0] = fmt.Sprintf("made the only voter of a new log, with the catalog as of log index %d", r.JournalTo)
 		}
 		if r.Fork != "" {

@@ -42,6 +42,7 @@ are normal: deletes and replacements leave them behind.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the node")
+	addConfigFlag(cmd)
 	flags.BoolVar(&quick, "quick", false, "do not read the content of files")
 	flags.IntP("jobs", "j", 2*runtime.GOMAXPROCS(0), "files to check in parallel, `N` from 1 to 1024")
 	flags.BoolP("quiet", "q", false, "print only problems, without progress")

@@ -71,7 +71,8 @@ func recoverCommand() *cli.Command {
   tiercel recover --data-dir /srv/a --catalog catalog.backup --yes
   tiercel recover --data-dir /srv/d --export d.pieces
   tiercel recover --data-dir /srv/a --import d.pieces --import e.pieces --yes
-  tiercel recover --worker --data-dir /srv/d --yes`,
+  tiercel recover --worker --data-dir /srv/d --yes
+  tiercel recover --worker --config /etc/tiercel.yaml --yes`,
 	}, func(c *cli.Call) error {
 		if err := recoverModes(worker, export, opt.Apply, imports, catalog); err != nil {
 			return err
@@ -97,6 +98,7 @@ func recoverCommand() *cli.Command {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&dirs, "data-dir", []string{"./tiercel-data"},
 		"`DIR` of a stopped node; may be given several times, the first becomes the voter")
+	addConfigFlag(cmd)
 	flags.StringVar(&catalog, "catalog", "", "build on this `FILE` of 'tiercel backup' instead of a checkpoint")
 	flags.StringVar(&export, "export", "", "only write the pieces of checkpoint and journal found here to this `FILE`")
 	flags.StringArrayVar(&imports, "import", nil,

@@ -24,7 +24,7 @@ func reportRecovery(c *cli.Call, r *recovery.Report, well bool) error {
 	}
 	for _, d := range r.Dirs {
 		what := "a worker that holds no log"
-		if d.Founder {
+		if d.Voter {
 			what = "the only voter of the new log"
 		}
 		row("directory", "%s: node %s with %s, %s", d.Name, d.Node, cli.Count(d.Volumes, "volume"), what)

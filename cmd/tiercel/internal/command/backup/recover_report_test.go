@@ -13,7 +13,7 @@ import (
 )
 
 func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {
-	dirs := []recovery.DirReport{{Name: "/a", Founder: true}, {Name: "/b"}, {Name: "/c"}, {Name: "/d"}}
+	dirs := []recovery.DirReport{{Name: "/a", Voter: true}, {Name: "/b"}, {Name: "/c"}, {Name: "/d"}}
 	for _, c := range []struct {
 		name        string
 		report      recovery.Report

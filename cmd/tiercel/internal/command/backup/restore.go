@@ -64,6 +64,7 @@ afterwards.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the new node, empty or absent")
+	addConfigFlag(cmd)
 	flags.Uint64Var(&opt.Generation, "generation", 0,
 		"`N`, if workers have seen a higher generation than the backup's next")
 	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)

@@ -55,6 +55,7 @@ as a new node.`,
 	})
 	flags := cmd.Flags()
 	flags.StringVar(&dir, "data-dir", "./tiercel-data", "`DIR` of the stopped node")
+	addConfigFlag(cmd)
 	flags.BoolVar(&yes, "yes", false, "confirm that the other voters are permanently lost, and take over")
 	return cmd
 }
