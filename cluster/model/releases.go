@@ -88,6 +88,10 @@ func CheckReleaseRef(ref string) error {
 	if ref == LatestRelease || IsReleaseID(ref) {
 		return nil
 	}
+	if ref == "main" {
+		return Errorf(CodeInvalidArgument, "check release name",
+			`only the Hugging Face interface calls the current release "main"; use %q here`, LatestRelease)
+	}
 	return CheckReleaseName(ref)
 }
 

@@ -18,7 +18,7 @@ import (
 const staleTimeout = 10 * time.Second
 
 // clientWords translates client options and API terms in error messages into flags.
-var clientWords = strings.NewReplacer(
+var clientWords = []string{
 	"in Options.Server", "with --server", "Options.Server", "--server", "Options.Timeout", "--timeout",
 	"in Options.Authorities", "with --tls-ca", "Options.Certificate", "--tls-cert and --tls-key",
 	"in Options.Token", "with --token, or in TIERCEL_TOKEN", "of Options.Token",
@@ -28,7 +28,13 @@ var clientWords = strings.NewReplacer(
 	"/cluster/jobs lists them", "'tiercel jobs' lists them",
 	"ask for overwrite", "add --overwrite",
 	"leave X-Tenant-ID out", "leave --tenant (or TIERCEL_TENANT) out",
-)
+}
+
+// writeWords replaces the advice for reads in a command that writes.
+var writeWords = []string{
+	"use another node, or accept stale data with Options.AllowStale",
+	"writes need a master, and 'tiercel status' says why there is none",
+}
 
 // connect validates the client's flags, and sets c.Options and c.Conn.
 func (c *Call) connect() (err error) {
@@ -43,9 +49,13 @@ func (c *Call) connect() (err error) {
 	if timeout <= 0 {
 		return Usagef("--timeout %s must be greater than zero", timeout)
 	}
+	words := clientWords
+	if c.Flags().Lookup("allow-stale").Hidden {
+		words = slices.Concat(writeWords, words)
+	}
 	o := tiercel.Options{
 		Server: c.setting("server"), Tenant: c.setting("tenant"), Token: c.setting("token"), Learn: true,
-		Timeout: timeout, Conns: c.Jobs, UserAgent: "tiercel-cli", Words: clientWords,
+		Timeout: timeout, Conns: c.Jobs, UserAgent: "tiercel-cli", Words: strings.NewReplacer(words...),
 		OnStale: func(text string) { c.Note("warning: " + text) },
 	}
 	o.AllowStale, _ = c.Flags().GetBool("allow-stale")

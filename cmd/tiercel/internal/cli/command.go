@@ -74,6 +74,7 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 			return err
 		}
 		defer c.Conn.Close()
+		c.resolveURLs()
 		return run(c)
 	}, subcommands...)
 }
@@ -81,6 +82,12 @@ func Client(cmd *Command, run func(*Call) error, subcommands ...*Command) *Comma
 // Tenant is Client for a command that works on the files of a tenant, and so takes --tenant.
 func Tenant(cmd *Command, run func(*Call) error, subcommands ...*Command) *Command {
 	Client(cmd, run, subcommands...).Flags().Lookup("tenant").Hidden = false
+	return cmd
+}
+
+// Writes marks a client command that reads only in order to write. Its help and its errors do not offer --allow-stale.
+func Writes(cmd *Command) *Command {
+	cmd.Flags().Lookup("allow-stale").Hidden = true
 	return cmd
 }
 

@@ -32,7 +32,7 @@ var flagsInUse = regexp.MustCompile(`[\[(]--[^\])]*[\])]|--\S+ \S+`)
 // checkArguments checks the number of arguments against the usage line, in which [NAME] is optional and NAME… may be
 // repeated.
 func checkArguments(c *Command, args []string) error {
-	names := strings.Fields(flagsInUse.ReplaceAllString(c.Use, ""))[1:]
+	names := argumentNames(c)
 	repeats := strings.Contains(strings.Join(names, ""), "…")
 	usage := c.Parent().CommandPath() + " " + c.Use
 	switch {

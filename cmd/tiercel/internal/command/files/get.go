@@ -41,6 +41,7 @@ after all have arrived. If DST has files that are not in the release, the comman
   tiercel get /models/llm ./llm --release latest
   tiercel get /projects/backup.sql - | psql mydb`,
 	}, func(c *cli.Call) error {
+		c.Args[0] = cli.RemotePath(c.Args[0])
 		if c.Args[1] == "/dev/stdout" {
 			c.Args[1] = "-"
 		}

@@ -51,5 +51,5 @@ its base name. With -r, if FROM ends in /, its contents are placed directly in T
 	cli.AddJobs(cmd.Flags())
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below FROM")
 	cmd.Flags().BoolVar(&o.Overwrite, "overwrite", false, "replace existing files at TO")
-	return cmd
+	return cli.Writes(cmd)
 }

@@ -48,6 +48,7 @@ directory is rejected if it would delete files.`,
   pg_dump mydb | tiercel put - /projects/backup.sql --tier 1 --meta host=db1`,
 	}, func(c *cli.Call) (err error) {
 		o.Jobs, o.Stdin = c.Jobs, c.Stdin
+		c.Args[len(c.Args)-1] = cli.RemotePath(c.Args[len(c.Args)-1])
 		if o.Tier, err = cli.ParseTier(tier); err != nil {
 			return err
 		}
@@ -73,7 +74,7 @@ directory is rejected if it would delete files.`,
 	flags.BoolVar(&o.Follow, "follow", false, "store what symlinks point to")
 	flags.BoolVar(&o.Force, "force", false, "send unchanged files, too")
 	flags.String("release", "", "publish the directory SRC as the release `NAME`")
-	return cmd
+	return cli.Writes(cmd)
 }
 
 func putRelease(c *cli.Call, name string, o transfer.PutOptions) error {

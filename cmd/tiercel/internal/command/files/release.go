@@ -25,7 +25,8 @@ read a release with --release. 'tiercel lifecycle set --keep-releases' deletes o
   tiercel get /models/llm ./llm --release latest
   tiercel release ls /models/llm
   tiercel release activate /models/llm step-800`,
-	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(), removeReleaseCommand())
+	}, publishCommand(), listReleasesCommand(), diffCommand(), activateCommand(), keepCommand(),
+		cli.Writes(removeReleaseCommand()))
 }
 
 func publishCommand() *cli.Command {
@@ -42,6 +43,7 @@ A name has letters, digits, ".", "_" and "-". Repeating the command changes noth
   tiercel release publish /models/llm step-900 --from /models/incoming --expect-files 9`,
 	}, func(c *cli.Call) error {
 		request.Directory, request.Name, request.IfCurrent = c.Args[0], c.Args[1], ifCurrent(c)
+		request.From = cli.RemotePath(request.From)
 		if c.Changed("from") && request.From == "" {
 			return cli.Usagef("--from is empty; name the staging directory, or omit the flag")
 		}

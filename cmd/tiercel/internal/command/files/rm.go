@@ -23,5 +23,5 @@ a failure unless --force is given; the others are deleted all the same.`,
 	cmd.Flags().BoolVarP(&o.Recursive, "recursive", "r", false, "everything below each PATH too")
 	cmd.Flags().BoolVarP(&o.Force, "force", "f", false, "ignore paths that do not exist")
 	cmd.Flags().BoolVar(&o.All, "all", false, "allow -r /, which deletes every file of the tenant")
-	return cmd
+	return cli.Writes(cmd)
 }

@@ -61,7 +61,7 @@ steps, in the order in which they were stored; after an interruption, repeat the
 	})
 	past.addTo(cmd.Flags())
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would change; the quota is not checked")
-	return cmd
+	return cli.Writes(cmd)
 }
 
 func printRollback(c *cli.Call, steps []api.VersionRef, outcome string) error {

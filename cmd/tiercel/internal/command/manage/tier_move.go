@@ -37,7 +37,7 @@ changes.`,
 		return reportTierMove(c, tier, &sum)
 	})
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "every file whose path begins with PATH")
-	return cmd
+	return cli.Writes(cmd)
 }
 
 // moveTier moves one path or prefix, and repeats the request until the server is done.
