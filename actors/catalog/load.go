@@ -112,7 +112,9 @@ func (c *Catalog) onAttach(ctx *runtime.Context) {
 }
 
 func (c *Catalog) reportLoaded(ctx *runtime.Context) {
+	conf, _ := messages.MarshalDeterministic(c.conf) // cannot fail: it was decoded from this format
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
+		AppliedTerm: c.term, AppliedConfState: conf, Rows: uint64(c.ix.Len()),
 	})
 }
