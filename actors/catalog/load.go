@@ -64,7 +64,7 @@ func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
 func loadOne(fs vfs.FS, index uint64, knows uint32) *loaded {
 	ix := kv.NewIndex()
 	meta, err := snapshot.Load(fs, index, func(pairs []kv.Pair) error {
-		kv.Load(ix, pairs)
+		ix.Load(pairs)
 		return nil
 	})
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 // base is a catalog at a log index, which a recovery starts from.
 type base struct {
 	op      string // name of the operation, for errors
-	ix      kv.Index
+	ix      kv.Stored
 	cat     *catalog.Catalog
 	from    uint64 // log index of the checkpoint, backup or snapshot
 	term    uint64
@@ -130,7 +130,7 @@ func load[Name any](
 ) (*base, error) {
 	b := &base{op: op, ix: kv.NewIndex()}
 	meta, err := read(fs, name, func(pairs []kv.Pair) error {
-		kv.Load(b.ix, pairs)
+		b.ix.Load(pairs)
 		return nil
 	})
 	if err == nil {

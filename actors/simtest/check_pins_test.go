@@ -109,7 +109,7 @@ func (w *spaceWorld) backUp(n *siteNode) error {
 	}
 	index := kv.NewIndex()
 	_, err = snapshot.LoadFile(b.file.FS, b.file.Name, func(pairs []kv.Pair) error {
-		kv.Load(index, pairs)
+		index.Load(pairs)
 		return nil
 	})
 	require.NoError(w.t, errors.Join(err, file.Close()))

@@ -25,7 +25,7 @@ func founded(t *testing.T, fs vfs.FS) (cat *rules.Catalog, meta snapshot.Meta) {
 	require.NotEmpty(t, indexes)
 	ix := kv.NewIndex()
 	meta, err = snapshot.Load(fs, indexes[len(indexes)-1], func(pairs []kv.Pair) error {
-		kv.Load(ix, pairs)
+		ix.Load(pairs)
 		return nil
 	})
 	require.NoError(t, err)

@@ -18,9 +18,8 @@ type buntIndex struct {
 	walk *indexWalk // the walk in progress
 }
 
-// NewIndex makes an empty index. Its memory, and the ticker that buntdb keeps, are freed by the garbage collector. The
-// index also implements io.Closer to free them immediately.
-func NewIndex() Index {
+// NewIndex makes an empty index in memory. The garbage collector frees it, and the ticker that buntdb keeps.
+func NewIndex() Stored {
 	db, err := buntdb.Open(":memory:")
 	must(err)
 	x := &buntIndex{db: db}
@@ -34,13 +33,20 @@ func must(err error) {
 	}
 }
 
-// Close frees the index immediately.
-func (x *buntIndex) Close() error {
-	if err := x.db.Close(); !errors.Is(err, buntdb.ErrDatabaseClosed) {
-		return err
-	}
-	return nil
-}
+// Persist implements Stored.
+func (*buntIndex) Persist(func() []byte) {}
+
+// Flush implements Stored.
+func (x *buntIndex) Flush() func() error { return x.Err }
+
+// Err implements Stored.
+func (*buntIndex) Err() error { return nil }
+
+// Invalidate implements Stored.
+func (*buntIndex) Invalidate() {}
+
+// Close implements Stored.
+func (*buntIndex) Close() error { return nil }
 
 // read runs fn in the open transaction, or in a new one if none is open.
 func (x *buntIndex) read(fn func(tx *buntdb.Tx)) {
@@ -142,9 +148,8 @@ func (x *buntIndex) Ascend(from string, fn func(key, value string) bool) {
 // Len implements Index.
 func (x *buntIndex) Len() int { return x.len }
 
-// Load sets many pairs in one transaction, much faster than Set one by one: the
-// way to fill an index from a snapshot.
-func Load(x Index, pairs []Pair) {
+// Load implements Stored.
+func (x *buntIndex) Load(pairs []Pair) {
 	x.Begin()
 	defer x.End()
 	for i := range pairs {

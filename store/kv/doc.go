@@ -1,6 +1,5 @@
-// Package kv is an ordered index of strings in memory. It holds the catalog's rows.
+// Package kv defines the ordered index that holds the rows of the catalog, and implements it in memory over buntdb.
+// Package lsm implements it on disk.
 //
-// Index is the interface that the catalog sees, and NewIndex makes one, over buntdb. Writes are visible immediately. A
-// Walk returns, in pieces, the state at the time it began, while writes continue. Snapshots are taken that way. Nothing
-// is on disk: packages wal and snapshot make the catalog durable. Wrong use, such as Begin within Begin, panics.
+// An index is derived state: the log and the snapshots provide durability. Read kv.go first, then store.go.
 package kv

@@ -1,8 +1,9 @@
 package kv
 
-// Index is an ordered map of strings, in memory: where the catalog lives. Keys
-// are compared byte by byte. It is used by one goroutine at a time, except that
-// a snapshot's pieces may be encoded elsewhere once Next has returned them.
+import "strings"
+
+// Index is an ordered map of strings, which holds the rows of the catalog. Keys are compared byte by byte. It is used
+// by one goroutine at a time, except that a snapshot's pieces may be encoded elsewhere once Next has returned them.
 type Index interface {
 	// Get returns the value of key.
 	Get(key string) (string, bool)
@@ -34,3 +35,22 @@ type Walk interface {
 
 // Pair is a key with its value.
 type Pair struct{ Key, Value string }
+
+// AscendOutside calls fn, until it returns false, for each pair whose key has none of the prefixes. These must be in
+// order, and must not end with the byte 0xff. It reads at most one row under each prefix.
+func AscendOutside(x Index, prefixes []string, fn func(key, value string) bool) {
+	for from, more := "", true; more; {
+		more = false
+		x.Ascend(from, func(key, value string) bool {
+			for len(prefixes) > 0 && key >= prefixes[0] {
+				prefix := prefixes[0]
+				if prefixes = prefixes[1:]; strings.HasPrefix(key, prefix) {
+					last := len(prefix) - 1
+					from, more = prefix[:last]+string([]byte{prefix[last] + 1}), true
+					return false
+				}
+			}
+			return fn(key, value)
+		})
+	}
+}

@@ -314,7 +314,7 @@ func TestIndex_LoadFillsFromASnapshot(t *testing.T) {
 	}
 	fsys := vfs.NewMemFS(1)
 	x := kv.NewIndex()
-	kv.Load(x, pairsOf(5000))
+	x.Load(pairsOf(5000))
 	w, err := Create(fsys, metaAt(1))
 	require.NoError(t, err)
 	walk := x.Snapshot()
@@ -323,7 +323,7 @@ func TestIndex_LoadFillsFromASnapshot(t *testing.T) {
 	}
 	require.NoError(t, w.Finish())
 	y := kv.NewIndex()
-	_, err = Load(fsys, 1, func(p []kv.Pair) error { kv.Load(y, p); return nil })
+	_, err = Load(fsys, 1, func(p []kv.Pair) error { y.Load(p); return nil })
 	require.NoError(t, err)
 	assert.Equal(t, allPairs(x), allPairs(y))
 	assert.Equal(t, 5000, y.Len())

@@ -111,7 +111,7 @@ func message(err error) string {
 func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 	ix := kv.NewIndex()
 	meta, err := snapshot.Load(c.fs, index, func(pairs []kv.Pair) error {
-		kv.Load(ix, pairs)
+		ix.Load(pairs)
 		return c.ctx.Err()
 	})
 	if err != nil {

@@ -1,0 +1,8 @@
+// Package lsm keeps the index of the catalog on disk, in Pebble, so that neither a node's memory nor the time of its
+// start depends on the number of files.
+//
+// Pebble's write-ahead log is off: after a crash, the Raft log supplies the batches that were not flushed. A full disk
+// delays writes. After any other failure the index is unusable, and its user builds a new one.
+//
+// Read dir.go first (the life cycle of indexes), then index.go.
+package lsm

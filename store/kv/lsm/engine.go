@@ -1,0 +1,241 @@
+package lsm
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"tiercel/store/kv"
+)
+
+const (
+	// maxBufferBytes limits one write buffer, and with it the log that a restart replays.
+	maxBufferBytes = 16 << 20
+	// Writes wait while Pebble has more write buffers, or more layers in level 0, than this.
+	maxBuffers, maxSublevels = 3, 16
+	maxOpenFiles             = 512
+
+	stallPause   = 2 * time.Millisecond
+	retryPause   = 100 * time.Millisecond // after a failed write
+	closeTimeout = 2 * time.Second        // of the last flush
+)
+
+func bufferBytes(cacheBytes int64) int64 { return max(64<<10, min(cacheBytes/8, maxBufferBytes)) }
+
+func openIndex(u user, number uint64, exists bool) (x *index, err error) {
+	x = &index{user: u, number: number, small: kv.NewIndex()}
+	opt := &pebble.Options{
+		FS: patientFS{u.opt.FS, x}, Logger: logger{x}, ErrorIfNotExists: exists,
+		FormatMajorVersion: pebble.FormatTableFormatV6, DisableWAL: true,
+		CacheSize: u.opt.CacheBytes, MemTableSize: uint64(bufferBytes(u.opt.CacheBytes)), MaxOpenFiles: maxOpenFiles,
+		// Pebble's own write stalls cannot be interrupted, so throttle replaces them.
+		MemTableStopWritesThreshold: math.MaxInt16, L0StopWritesThreshold: math.MaxInt16,
+		TargetFileSizes: [7]int64{4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20, 32 << 20, 32 << 20},
+		EventListener: &pebble.EventListener{
+			BackgroundError: x.note,
+			DataCorruption:  func(info pebble.DataCorruptionInfo) { x.note(info.Details) },
+		},
+	}
+	for i := range opt.Levels {
+		opt.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
+		if i < len(opt.Levels)-1 { // lookups ignore the filters of the last level
+			opt.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
+		}
+	}
+	x.db, err = pebble.Open(u.path(number), opt)
+	return x, err
+}
+
+// note records the first failure. An error that follows from closing the index is none.
+func (x *index) note(err error) {
+	if !errors.Is(err, errStopped) && !errors.Is(err, pebble.ErrCancelledCompaction) && !x.closed.Load() {
+		x.failure.CompareAndSwap(nil, &err)
+	}
+}
+
+// Err implements kv.Stored.
+func (x *index) Err() error {
+	if failure := x.failure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
+}
+
+// check panics as kv.Try expects if err is not nil, or if the index is not usable.
+func (x *index) check(err error) {
+	if err != nil {
+		x.note(err)
+	} else if err = x.Err(); err == nil && (x.closed.Load() || x.replaced()) {
+		err = errStopped
+	}
+	if err != nil {
+		panic(kv.Failure{Err: err})
+	}
+}
+
+// throttle waits while flushes or compactions are too far behind. It looks four times for each write buffer.
+func (x *index) throttle(written int) {
+	buffer := bufferBytes(x.opt.CacheBytes)
+	if x.unchecked += int64(written); x.unchecked < buffer/4 {
+		return
+	}
+	for x.unchecked = 0; ; time.Sleep(stallPause) {
+		x.check(nil)
+		m := x.db.Metrics()
+		if (m.MemTable.Count <= maxBuffers || int64(m.MemTable.Size) <= maxBuffers*buffer) &&
+			m.Levels[0].Sublevels <= maxSublevels {
+			return
+		}
+	}
+}
+
+// Flush implements kv.Stored.
+func (x *index) Flush() func() error {
+	x.Begin()
+	x.End()
+	flushed, err := x.db.AsyncFlush()
+	x.check(err)
+	return func() error {
+		return kv.Try(func() {
+			for {
+				select {
+				case <-flushed:
+					return
+				case <-time.After(retryPause):
+					x.check(nil)
+				}
+			}
+		})
+	}
+}
+
+// invalidSuffix marks the directory of an index that must not be opened again.
+const invalidSuffix = ".invalid"
+
+// Invalidate implements kv.Stored. If the disk does not even allow the rename, the next user meets the same failure.
+func (x *index) Invalidate() {
+	if !x.invalid.Swap(true) {
+		_ = x.opt.FS.Rename(x.path(x.number), x.path(x.number)+invalidSuffix)
+	}
+}
+
+// Close implements kv.Stored.
+func (x *index) Close() (err error) {
+	x.closing.Do(func() {
+		if x.Err() != nil {
+			x.Invalidate()
+		}
+		if !x.invalid.Load() {
+			x.flushBriefly()
+		}
+		x.closed.Store(true)
+		if x.walk != nil {
+			x.walk.Close()
+		}
+		if err = x.db.Close(); x.invalid.Load() {
+			x.remove(x.path(x.number))
+			x.remove(x.path(x.number) + invalidSuffix)
+		}
+	})
+	return err
+}
+
+func (x *index) flushBriefly() {
+	if flushed, err := x.db.AsyncFlush(); err == nil {
+		select {
+		case <-flushed:
+		case <-time.After(closeTimeout):
+		}
+	}
+}
+
+// logger takes Pebble's messages. A fatal error ends the index, not the process.
+type logger struct{ x *index }
+
+// Infof implements pebble.Logger.
+func (logger) Infof(string, ...any) {}
+
+// Errorf implements pebble.Logger.
+func (l logger) Errorf(format string, args ...any) {
+	l.x.opt.Log.Debug("the index reports an error", "error", fmt.Sprintf(format, args...))
+}
+
+// Fatalf implements pebble.Logger.
+func (l logger) Fatalf(format string, args ...any) { l.x.note(fmt.Errorf(format, args...)) }
+
+// patientFS repeats an operation while the disk is full. Pebble would retry a flush without a pause, and cannot
+// continue after a failed write to its manifest.
+type patientFS struct {
+	vfs.FS
+	x *index
+}
+
+func (x *index) patiently(do func() error) error {
+	full := func(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+	err := do()
+	if !full(err) {
+		return err
+	}
+	x.blocked.Add(1)
+	defer x.blocked.Add(-1)
+	for ; full(err); err = do() {
+		if time.Sleep(retryPause); x.closed.Load() || x.replaced() {
+			return errStopped
+		}
+	}
+	return err
+}
+
+// Create implements vfs.FS.
+func (p patientFS) Create(name string, category vfs.DiskWriteCategory) (f vfs.File, err error) {
+	if p.x.Err() != nil || p.x.invalid.Load() {
+		time.Sleep(retryPause) // Pebble retries failed work immediately
+		return nil, errStopped
+	}
+	err = p.x.patiently(func() (err error) {
+		f, err = p.FS.Create(name, category)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return patientFile{f, p.x, strings.HasSuffix(name, ".sst")}, nil
+}
+
+// Rename implements vfs.FS.
+func (p patientFS) Rename(from, to string) error {
+	return p.x.patiently(func() error { return p.FS.Rename(from, to) })
+}
+
+// MkdirAll implements vfs.FS.
+func (p patientFS) MkdirAll(dir string, _ fs.FileMode) error {
+	return p.x.patiently(func() error { return p.FS.MkdirAll(dir, dirMode) })
+}
+
+type patientFile struct {
+	vfs.File
+	x     *index
+	table bool
+}
+
+// Write implements vfs.File.
+func (f patientFile) Write(p []byte) (written int, err error) {
+	if f.table && f.x.closed.Load() {
+		return 0, errStopped // Close does not wait for a compaction
+	}
+	err = f.x.patiently(func() error {
+		n, err := f.File.Write(p[written:])
+		written += max(n, 0)
+		return err
+	})
+	return written, err
+}

@@ -1,0 +1,288 @@
+package lsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"tiercel/store/kv"
+)
+
+// In Pebble, the key of a row has the prefix rowSpace. The value of stateKey is the number of rows as a varint,
+// followed by the user's state.
+const rowSpace, stateKey = "r", "s"
+
+// index implements kv.Stored.
+type index struct {
+	user
+	number uint64
+	db     *pebble.DB
+	batch  *pebble.Batch // between Begin and End
+	small  kv.Stored     // the rows outside of Options.Tables
+	rows   int
+	state  func() []byte
+	gaps   gaps
+	walk   *walk
+	// last is the newest lookup on disk. A write needs the previous value, which its caller has usually just read.
+	last struct {
+		key, value   string
+		valid, found bool
+	}
+	key, value []byte // scratch
+	unchecked  int64  // bytes written since throttle last looked
+
+	failure         atomic.Pointer[error]
+	closed, invalid atomic.Bool
+	closing         sync.Once
+}
+
+// resume reads what an existing index keeps in memory, and returns its user's state.
+func (x *index) resume() (state []byte, complete bool) {
+	value, complete := x.read([]byte(stateKey))
+	rows, n := binary.Uvarint([]byte(value))
+	if !complete || n <= 0 {
+		return nil, false
+	}
+	x.rows = int(rows)
+	x.small.Begin()
+	defer x.small.End()
+	kv.AscendOutside(x, x.opt.Tables, func(key, value string) bool {
+		x.small.Set(key, value)
+		return true
+	})
+	return []byte(value[n:]), true
+}
+
+func (x *index) onDiskOnly(key string) bool {
+	for _, table := range x.opt.Tables {
+		if strings.HasPrefix(key, table) {
+			return true
+		}
+	}
+	return false
+}
+
+// encode returns the key of a row in Pebble, in a buffer that the next call overwrites.
+func (x *index) encode(key string) []byte {
+	x.key = append(append(x.key[:0], rowSpace...), key...)
+	return x.key
+}
+
+func (x *index) reader() pebble.Reader {
+	if x.check(nil); x.batch != nil {
+		return x.batch
+	}
+	return x.db
+}
+
+func (x *index) read(key []byte) (string, bool) {
+	value, closer, err := x.reader().Get(key)
+	if err == pebble.ErrNotFound { //nolint:errorlint // Pebble returns it as it is, and this is the common case
+		return "", false
+	}
+	if err != nil {
+		x.check(err)
+	}
+	copied := string(value)
+	x.check(closer.Close())
+	return copied, true
+}
+
+// Get implements kv.Index.
+func (x *index) Get(key string) (string, bool) {
+	if !x.onDiskOnly(key) {
+		return x.small.Get(key)
+	}
+	if l := &x.last; !l.valid || l.key != key {
+		l.value, l.found = x.read(x.encode(key))
+		l.key, l.valid = key, true
+	}
+	return x.last.value, x.last.found
+}
+
+// Set implements kv.Index.
+func (x *index) Set(key, value string) (previous string, replaced bool) {
+	if x.batch == nil {
+		x.Begin()
+		defer x.End()
+	}
+	if x.onDiskOnly(key) {
+		previous, replaced = x.Get(key)
+		x.last.value, x.last.found = value, true
+	} else {
+		previous, replaced = x.small.Set(key, value)
+	}
+	if !replaced || previous != value {
+		x.put(x.batch, key, value, replaced)
+	}
+	return previous, replaced
+}
+
+func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
+	x.value = append(x.value[:0], value...)
+	if x.check(batch.Set(x.encode(key), x.value, nil)); !replaces {
+		x.rows++
+		x.gaps.fill(key)
+	}
+}
+
+// Delete implements kv.Index.
+func (x *index) Delete(key string) (previous string, deleted bool) {
+	if x.batch == nil {
+		x.Begin()
+		defer x.End()
+	}
+	if x.onDiskOnly(key) {
+		previous, deleted = x.Get(key)
+		x.last.value, x.last.found = "", false
+	} else {
+		previous, deleted = x.small.Delete(key)
+	}
+	if deleted {
+		x.check(x.batch.Delete(x.encode(key), nil))
+		x.rows--
+	}
+	return previous, deleted
+}
+
+// Load implements kv.Stored.
+func (x *index) Load(pairs []kv.Pair) {
+	x.check(nil)
+	batch := x.db.NewBatch()
+	x.last.valid = false
+	x.small.Begin()
+	for _, p := range pairs {
+		if x.put(batch, p.Key, p.Value, false); !x.onDiskOnly(p.Key) {
+			x.small.Set(p.Key, p.Value)
+		}
+	}
+	x.commit(batch)
+}
+
+// Len implements kv.Index.
+func (x *index) Len() int { return x.rows }
+
+// Persist implements kv.Stored.
+func (x *index) Persist(state func() []byte) { x.state = state }
+
+// Begin implements kv.Index.
+func (x *index) Begin() {
+	x.check(nil)
+	x.small.Begin()
+	x.batch = x.db.NewIndexedBatch()
+}
+
+// End implements kv.Index.
+func (x *index) End() { x.commit(x.batch) }
+
+func (x *index) commit(batch *pebble.Batch) {
+	x.check(nil)
+	x.small.End()
+	if x.state != nil {
+		state := x.state()
+		x.value = append(binary.AppendUvarint(x.value[:0], uint64(x.rows)), state...)
+		x.check(batch.Set([]byte(stateKey), x.value, nil))
+	}
+	written := batch.Len()
+	x.batch = nil
+	x.check(cmp.Or(batch.Commit(pebble.NoSync), batch.Close()))
+	x.throttle(written)
+}
+
+var rowBounds = pebble.IterOptions{LowerBound: []byte(rowSpace), UpperBound: []byte(stateKey)}
+
+// pairAt returns the row at a valid iterator. Key and value share one allocation.
+func (x *index) pairAt(it *pebble.Iterator) (key, value string) {
+	stored, err := it.ValueAndErr()
+	x.check(err)
+	name := it.Key()[len(rowSpace):]
+	both := string(name) + string(stored)
+	return both[:len(name)], both[len(name):]
+}
+
+// Ascend implements kv.Index. fn must not change the index.
+func (x *index) Ascend(from string, fn func(key, value string) bool) {
+	it, err := x.reader().NewIter(&rowBounds)
+	x.check(err)
+	defer it.Close() // its error is that of Error
+	key, value, steps := "", "", 0
+	for first := true; ; first = false {
+		if !first && len(x.gaps.sorted) > 0 {
+			from = key + "\x00"
+		}
+		var found bool
+		to, inGap := x.gaps.end(from)
+		if first || inGap {
+			found = it.SeekGE(x.encode(to))
+		} else {
+			found = it.Next()
+		}
+		if !found {
+			x.check(it.Error())
+			return // the small tables sort last and have few tombstones, so there is no gap to remember
+		}
+		previous, before := key, steps
+		key, value = x.pairAt(it)
+		if steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]; inGap || steps-before >= minGapSteps {
+			if !first {
+				from = previous + "\x00"
+			}
+			x.gaps.add(from, key)
+		}
+		if !fn(key, value) {
+			return
+		}
+	}
+}
+
+// Snapshot implements kv.Index.
+func (x *index) Snapshot() kv.Walk {
+	if x.check(nil); x.walk != nil {
+		panic(errors.New("lsm: a snapshot walk is in progress"))
+	}
+	x.walk = &walk{x: x, snapshot: x.db.NewSnapshot()}
+	return x.walk
+}
+
+// walk implements kv.Walk. It keeps no iterator between its steps, which would keep replaced files on disk.
+type walk struct {
+	x        *index
+	snapshot *pebble.Snapshot // nil after Close
+	from     string
+}
+
+// Next implements kv.Walk.
+func (w *walk) Next(maxBytes int) (pairs []kv.Pair) {
+	if w.x.check(nil); w.snapshot == nil {
+		return nil
+	}
+	it, err := w.snapshot.NewIter(&rowBounds)
+	w.x.check(err)
+	defer it.Close() // its error is that of Error
+	for found, bytes := it.SeekGE(w.x.encode(w.from)), 0; found; found = it.Next() {
+		key, value := w.x.pairAt(it)
+		pairs = append(pairs, kv.Pair{Key: key, Value: value})
+		if bytes += len(key) + len(value); bytes >= maxBytes {
+			break
+		}
+	}
+	if w.x.check(it.Error()); len(pairs) == 0 {
+		w.Close()
+		return nil
+	}
+	w.from = pairs[len(pairs)-1].Key + "\x00"
+	return pairs
+}
+
+// Close implements kv.Walk.
+func (w *walk) Close() {
+	if w.snapshot != nil {
+		_ = w.snapshot.Close() // never fails
+		w.snapshot, w.x.walk = nil, nil
+	}
+}
