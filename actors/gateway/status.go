@@ -43,6 +43,11 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 			"no heartbeat from %s; start them, or remove them from the cluster if they are lost",
 			warning.NamedOf(g.master.Silent, int(n))))
 	}
+	// The master's warning about unreported workers travels in its capacity reports, of which it has none at first.
+	if s.Ready && len(s.Capacity) == 0 && len(s.Workers) > 1 {
+		s.Warnings = append(s.Warnings, warning.WorkersUnreported.Newf(
+			"the new master has not heard from any worker yet; check again in a few seconds"))
+	}
 	if b := s.GetCluster().GetBrake(); b.GetEngaged() {
 		s.Warnings = append(s.Warnings, warning.StormBrake.Newf(
 			"the storm brake has paused mass repair: %s; %d bytes would be copied. Repair resumes when the workers "+

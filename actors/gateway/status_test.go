@@ -111,3 +111,11 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 
 	assert.Equal(t, "read_only", status(&messages.CapacityReport{}, &messages.CapacityReport{}).State)
 }
+
+func TestStatus_SaysThatANewMasterHasNoReportAtAll(t *testing.T) {
+	g := &Gateway{master: &messages.MasterReady{Ready: true}, session: 1}
+	s := &messages.ClusterStatusReply{WorkerNodes: []string{"n-1", "n-2"}, Workers: []*messages.WorkerRow{{}, {}}}
+	g.completeStatus(s)
+	assert.Equal(t, []string{"the new master has not heard from any worker yet; check again in a few seconds"},
+		warning.Texts(s.Warnings))
+}

@@ -39,7 +39,8 @@ func TestStory_WhoAsksHowThingsStandHearsSoonThatThereIsNoMasterAndWhy(t *testin
 	m = ask[*messages.DescribeMasterReply](p, gatewayPath, &messages.DescribeMaster{Header: p.header()})
 	require.Nil(t, m.Error)
 	s = ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
-	assert.Empty(t, s.Warnings)
+	assert.Equal(t, []string{"the new master has not heard from n-3 yet; check again in a few seconds"},
+		warning.Texts(s.Warnings))
 }
 
 func TestStory_AStandbyWhoseMasterIsGoneSaysHowItCanTakeOver(t *testing.T) {

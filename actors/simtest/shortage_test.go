@@ -157,13 +157,16 @@ func TestStory_ANewMasterNamesTheDeadOneFromItsFirstStatus(t *testing.T) {
 			continue
 		}
 		texts := strings.Join(warning.Texts(s.Warnings), "\n")
-		require.Contains(t, texts, string(gone.name), "the state is %s", s.State)
+		row := s.Workers[slices.Index(s.WorkerNodes, string(gone.name))]
 		if strings.Contains(texts, "no heartbeat from") {
 			assert.NotContains(t, texts, "has not heard from")
 			assert.Positive(t, unconfirmed, "before the worker counts as silent")
 			return
 		}
-		unconfirmed++
+		if row.State == messages.WorkerState_HEALTHY {
+			require.Regexp(t, "any worker|"+string(gone.name), texts, "the dead worker counts as healthy")
+			unconfirmed++
+		}
 	}
 	t.Fatal("the dead master never counts as silent")
 }
