@@ -23,6 +23,7 @@ import (
 	"tiercel/cluster/upgrade"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
+	"tiercel/store/kv"
 )
 
 // Options are the settings of one node; DefaultOptions gives the usual ones.
@@ -72,6 +73,8 @@ type Options struct {
 	DriveLink link.Driver
 	// Announced is called with whether the node can serve, and with the reason if it cannot.
 	Announced func(ready bool, reason string)
+	// Indexes returns the store of the catalog's index for a new user. Nil: the index is in memory.
+	Indexes func() kv.Store
 	// CatalogLoaded passes each loaded state machine to the simulator's checkers.
 	CatalogLoaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
 }
@@ -163,7 +166,7 @@ func (t *tree) children() []node.Child {
 	return []node.Child{
 		{Name: "catalog", Producer: func() runtime.Actor {
 			return catalog.New(catalog.Config{
-				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups,
+				ChunkBytes: opt.SnapshotChunkBytes, Direct: &data.Lookups, Indexes: opt.Indexes,
 				Loaded: opt.CatalogLoaded, Joined: data.Dir.Identity().Joined, Takeover: takeover, Knows: opt.Knows,
 			})
 		}},

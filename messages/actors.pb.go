@@ -12674,6 +12674,75 @@ func (x *RebuildIndex) GetCause() string {
 	return ""
 }
 
+// What the catalog stores with each batch of its index, to continue after a restart without reading all rows.
+type IndexState struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RaftId        uint64                 `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"` // the index follows the log that this node has under that id
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	ConfState     []byte                 `protobuf:"bytes,3,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"` // of the applied entry
+	Summary       []byte                 `protobuf:"bytes,4,opt,name=summary,proto3" json:"summary,omitempty"`                      // as returned by the catalog's Summary
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IndexState) Reset() {
+	*x = IndexState{}
+	mi := &file_messages_actors_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IndexState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IndexState) ProtoMessage() {}
+
+func (x *IndexState) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IndexState.ProtoReflect.Descriptor instead.
+func (*IndexState) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+}
+
+func (x *IndexState) GetRaftId() uint64 {
+	if x != nil {
+		return x.RaftId
+	}
+	return 0
+}
+
+func (x *IndexState) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *IndexState) GetConfState() []byte {
+	if x != nil {
+		return x.ConfState
+	}
+	return nil
+}
+
+func (x *IndexState) GetSummary() []byte {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
+}
+
 type AttachCatalog struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	LogFirst      uint64                 `protobuf:"varint,1,opt,name=log_first,json=logFirst,proto3" json:"log_first,omitempty"`
@@ -12683,7 +12752,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12764,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12777,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12726,7 +12795,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +12807,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +12820,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -12763,7 +12832,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12775,7 +12844,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12788,7 +12857,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -12800,7 +12869,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12812,7 +12881,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12825,7 +12894,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12842,7 +12911,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +12923,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +12936,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12920,7 +12989,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12932,7 +13001,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12945,7 +13014,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -13012,7 +13081,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13024,7 +13093,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13037,7 +13106,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -13179,7 +13248,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13191,7 +13260,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13204,7 +13273,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -13248,7 +13317,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13329,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13273,7 +13342,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -13310,7 +13379,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13391,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13404,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -13378,7 +13447,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13390,7 +13459,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13403,7 +13472,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -13442,7 +13511,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +13523,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13467,7 +13536,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -13533,7 +13602,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13614,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13627,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13600,7 +13669,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13612,7 +13681,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13625,7 +13694,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13661,7 +13730,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13742,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13686,7 +13755,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13724,7 +13793,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +13805,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +13818,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13797,7 +13866,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13809,7 +13878,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13822,7 +13891,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13848,7 +13917,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +13929,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +13942,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13900,7 +13969,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13912,7 +13981,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13925,7 +13994,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -14005,7 +14074,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14017,7 +14086,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14030,7 +14099,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -14085,7 +14154,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14097,7 +14166,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14110,7 +14179,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -14137,7 +14206,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14218,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14231,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -14190,7 +14259,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14202,7 +14271,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14215,7 +14284,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -14261,7 +14330,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14273,7 +14342,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14286,7 +14355,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -14476,7 +14545,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14488,7 +14557,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14501,7 +14570,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -14547,7 +14616,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14559,7 +14628,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14572,7 +14641,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14765,7 +14834,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +14846,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +14859,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14833,7 +14902,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14845,7 +14914,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14858,7 +14927,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14906,7 +14975,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14918,7 +14987,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14931,7 +15000,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14996,7 +15065,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +15077,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +15090,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -15056,7 +15125,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15068,7 +15137,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15081,7 +15150,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -15110,7 +15179,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15122,7 +15191,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15135,7 +15204,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -15170,7 +15239,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15182,7 +15251,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15195,7 +15264,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -15233,7 +15302,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15245,7 +15314,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15258,7 +15327,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -15319,7 +15388,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15331,7 +15400,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15344,7 +15413,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{196}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -15396,7 +15465,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15408,7 +15477,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15421,7 +15490,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{197}
+	return file_messages_actors_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -15482,7 +15551,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15494,7 +15563,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15507,7 +15576,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{198}
+	return file_messages_actors_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -15582,7 +15651,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15594,7 +15663,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15607,7 +15676,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{199}
+	return file_messages_actors_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15672,7 +15741,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15684,7 +15753,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15697,7 +15766,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{200}
+	return file_messages_actors_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15747,7 +15816,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15759,7 +15828,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15772,7 +15841,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{201}
+	return file_messages_actors_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15807,7 +15876,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15819,7 +15888,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15832,7 +15901,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{202}
+	return file_messages_actors_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15869,7 +15938,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15881,7 +15950,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17100,7 +17169,14 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x12applied_conf_state\x18\x06 \x01(\fR\x10appliedConfState\x12\x12\n" +
 	"\x04rows\x18\a \x01(\x04R\x04rows\"$\n" +
 	"\fRebuildIndex\x12\x14\n" +
-	"\x05cause\x18\x01 \x01(\tR\x05cause\",\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\"r\n" +
+	"\n" +
+	"IndexState\x12\x17\n" +
+	"\araft_id\x18\x01 \x01(\x04R\x06raftId\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1d\n" +
+	"\n" +
+	"conf_state\x18\x03 \x01(\fR\tconfState\x12\x18\n" +
+	"\asummary\x18\x04 \x01(\fR\asummary\",\n" +
 	"\rAttachCatalog\x12\x1b\n" +
 	"\tlog_first\x18\x01 \x01(\x04R\blogFirst\"\x0e\n" +
 	"\fTakeSnapshot\"\x0f\n" +
@@ -17375,7 +17451,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 206)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 207)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -17541,185 +17617,186 @@ var file_messages_actors_proto_goTypes = []any{
 	(*CommandsApplied)(nil),          // 161: tiercel.v1.CommandsApplied
 	(*CatalogLoaded)(nil),            // 162: tiercel.v1.CatalogLoaded
 	(*RebuildIndex)(nil),             // 163: tiercel.v1.RebuildIndex
-	(*AttachCatalog)(nil),            // 164: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 165: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 166: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 167: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 168: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 169: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 170: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 171: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 172: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 173: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 174: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 175: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 176: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 177: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 178: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 179: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 180: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 181: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 182: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 183: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 184: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 185: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 186: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 187: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 188: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 189: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 190: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 191: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 192: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 193: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 194: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 195: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 196: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 197: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 198: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 199: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 200: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 201: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 202: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 203: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 204: tiercel.v1.InstallLicenseReply
-	nil,                              // 205: tiercel.v1.Error.DetailsEntry
-	(*ScanVolumeReply_Record)(nil),   // 206: tiercel.v1.ScanVolumeReply.Record
-	nil,                              // 207: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 208: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 209: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 210: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 211: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 212: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 213: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 214: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 215: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 216: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 217: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),            // 218: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),            // 219: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),               // 220: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 221: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 222: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 223: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 224: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 225: tiercel.v1.DueMove
-	(*Release)(nil),                  // 226: tiercel.v1.Release
-	(*LinkRef)(nil),                  // 227: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 228: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 229: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 230: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 231: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 232: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 233: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 234: tiercel.v1.Warning
-	(*EventPage)(nil),                // 235: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 236: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 237: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 238: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 239: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 240: tiercel.v1.Command
-	(*Settings)(nil),                 // 241: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 242: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 243: tiercel.v1.JobKind
-	(JobState)(0),                    // 244: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 245: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 246: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 247: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 248: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 249: tiercel.v1.ReaderPin
+	(*IndexState)(nil),               // 164: tiercel.v1.IndexState
+	(*AttachCatalog)(nil),            // 165: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 166: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 167: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 168: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 169: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 170: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 171: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 172: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 173: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 174: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 175: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 176: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 177: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 178: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 179: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 180: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 181: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 182: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 183: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 184: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 185: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 186: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 187: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 188: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 189: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 190: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 191: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 192: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 193: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 194: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 195: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 196: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 197: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 198: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 199: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 200: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 201: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 202: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 203: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 204: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 205: tiercel.v1.InstallLicenseReply
+	nil,                              // 206: tiercel.v1.Error.DetailsEntry
+	(*ScanVolumeReply_Record)(nil),   // 207: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 208: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 209: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 210: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 211: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 212: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 213: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 214: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 215: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 216: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 217: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 218: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),            // 219: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),            // 220: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),               // 221: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 222: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 223: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 224: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 225: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 226: tiercel.v1.DueMove
+	(*Release)(nil),                  // 227: tiercel.v1.Release
+	(*LinkRef)(nil),                  // 228: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 229: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 230: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 231: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 232: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 233: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 234: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 235: tiercel.v1.Warning
+	(*EventPage)(nil),                // 236: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 237: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 238: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 239: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 240: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 241: tiercel.v1.Command
+	(*Settings)(nil),                 // 242: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 243: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 244: tiercel.v1.JobKind
+	(JobState)(0),                    // 245: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 246: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 247: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 248: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 249: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 250: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	205, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	206, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	208, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	209, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	209, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	210, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	210, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	211, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	212, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	211, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	212, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	213, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	208, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	209, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	208, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	209, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	213, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	214, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	214, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	215, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	215, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	216, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	217, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	218, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	219, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	216, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	217, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	218, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	219, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	220, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
 	4,   // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	220, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	221, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	210, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	211, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 43: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 44: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 45: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	211, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	212, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	212, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	213, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 48: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 49: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 50: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	221, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	212, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	222, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	213, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 53: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 54: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	217, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	218, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 56: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 57: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 58: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	222, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	223, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	224, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	225, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	226, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	211, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	223, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	224, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	225, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	226, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	227, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	212, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 65: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	227, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	228, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	228, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	229, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 68: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 69: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	229, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	212, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	230, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	213, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 72: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	230, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	231, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 74: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 75: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	231, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	232, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	212, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	233, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	232, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	233, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	213, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	234, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
 	62,  // 80: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	234, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	235, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	236, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	235, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	236, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	237, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	40,  // 84: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	201, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	237, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	238, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	202, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	238, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	239, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 88: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 89: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	239, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	240, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 91: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
 	4,   // 92: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
 	39,  // 93: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
@@ -17729,20 +17806,20 @@ var file_messages_actors_proto_depIdxs = []int32{
 	44,  // 97: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 98: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 99: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	240, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	241, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 101: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	48,  // 102: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	210, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	231, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	211, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	232, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
 	62,  // 105: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	50,  // 106: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	238, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	239, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 108: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	52,  // 109: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 110: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	54,  // 111: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 112: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	221, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	222, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 114: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	52,  // 115: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 116: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
@@ -17754,7 +17831,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	62,  // 122: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
 	7,   // 123: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	61,  // 124: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	234, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	235, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
 	4,   // 126: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
 	4,   // 127: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 128: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
@@ -17770,7 +17847,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 138: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
 	4,   // 139: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 140: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	206, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	207, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
 	4,   // 142: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
 	4,   // 143: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
 	7,   // 144: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
@@ -17783,13 +17860,13 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 151: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
 	4,   // 152: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
 	7,   // 153: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	241, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	242, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
 	4,   // 155: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	221, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	222, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 157: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
 	7,   // 158: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
 	4,   // 159: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	233, // 160: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	234, // 160: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
 	4,   // 161: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
 	7,   // 162: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
 	50,  // 163: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
@@ -17797,25 +17874,25 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 165: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
 	4,   // 166: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
 	4,   // 167: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	242, // 168: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	243, // 168: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
 	4,   // 169: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
 	62,  // 170: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	233, // 171: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	234, // 171: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
 	100, // 172: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
 	100, // 173: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
 	4,   // 174: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
 	7,   // 175: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
 	102, // 176: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
 	50,  // 177: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	207, // 178: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	208, // 178: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
 	102, // 179: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
 	4,   // 180: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
 	4,   // 181: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
 	7,   // 182: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
 	107, // 183: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	233, // 184: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	234, // 184: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
 	62,  // 185: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	212, // 186: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	213, // 186: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 187: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
 	4,   // 188: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
 	7,   // 189: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
@@ -17837,14 +17914,14 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 205: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
 	4,   // 206: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
 	4,   // 207: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	243, // 208: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	244, // 208: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
 	4,   // 209: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
 	7,   // 210: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
 	123, // 211: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	236, // 212: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	237, // 212: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
 	118, // 213: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
 	4,   // 214: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	244, // 215: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	245, // 215: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
 	4,   // 216: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
 	4,   // 217: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
 	7,   // 218: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
@@ -17854,21 +17931,21 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 222: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
 	7,   // 223: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
 	130, // 224: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	212, // 225: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	213, // 225: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 226: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	245, // 227: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	246, // 227: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
 	4,   // 228: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	241, // 229: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	242, // 229: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
 	4,   // 230: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
 	7,   // 231: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	231, // 232: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	232, // 232: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
 	4,   // 233: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
 	4,   // 234: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
 	7,   // 235: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
 	136, // 236: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	246, // 237: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	247, // 237: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
 	4,   // 238: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	247, // 239: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	248, // 239: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
 	4,   // 240: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
 	7,   // 241: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
 	136, // 242: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
@@ -17888,24 +17965,24 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 256: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
 	7,   // 257: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
 	151, // 258: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	232, // 259: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	233, // 259: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
 	4,   // 260: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
 	4,   // 261: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
 	7,   // 262: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
 	141, // 263: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
 	4,   // 264: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	240, // 265: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	241, // 265: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
 	4,   // 266: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
 	7,   // 267: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
 	4,   // 268: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
 	4,   // 269: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
 	7,   // 270: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
 	159, // 271: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	240, // 272: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	241, // 272: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
 	48,  // 273: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	240, // 274: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	241, // 274: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
 	7,   // 275: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	248, // 276: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	249, // 276: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
 	50,  // 277: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
 	4,   // 278: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
 	4,   // 279: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
@@ -17917,63 +17994,63 @@ var file_messages_actors_proto_depIdxs = []int32{
 	7,   // 285: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
 	4,   // 286: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
 	4,   // 287: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	183, // 288: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	184, // 288: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
 	4,   // 289: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
 	4,   // 290: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
 	7,   // 291: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
 	4,   // 292: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	187, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	188, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
 	24,  // 294: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
 	26,  // 295: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
 	28,  // 296: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
 	33,  // 297: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	190, // 298: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	193, // 299: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	191, // 298: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	194, // 299: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
 	144, // 300: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
 	149, // 301: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
 	152, // 302: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	198, // 303: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	199, // 303: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
 	31,  // 304: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
 	4,   // 305: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	189, // 306: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	190, // 306: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
 	25,  // 307: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
 	27,  // 308: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
 	29,  // 309: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
 	34,  // 310: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	191, // 311: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	197, // 312: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	192, // 311: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	198, // 312: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
 	146, // 313: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
 	150, // 314: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
 	153, // 315: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	199, // 316: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	200, // 316: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
 	32,  // 317: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
 	4,   // 318: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
 	4,   // 319: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
 	7,   // 320: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	192, // 321: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	221, // 322: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	193, // 321: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	222, // 322: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 323: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	249, // 324: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	250, // 324: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
 	4,   // 325: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	249, // 326: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	250, // 326: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
 	4,   // 327: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
 	4,   // 328: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	249, // 329: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	250, // 329: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
 	4,   // 330: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
 	7,   // 331: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	212, // 332: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	213, // 332: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 333: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
 	4,   // 334: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
 	7,   // 335: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	200, // 336: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	201, // 336: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
 	0,   // 337: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	242, // 338: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	202, // 339: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	234, // 340: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	243, // 338: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	203, // 339: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	235, // 340: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
 	4,   // 341: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
 	4,   // 342: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
 	7,   // 343: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	221, // 344: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	222, // 344: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
 	345, // [345:345] is the sub-list for method output_type
 	345, // [345:345] is the sub-list for method input_type
 	345, // [345:345] is the sub-list for extension type_name
@@ -18001,7 +18078,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Release)(nil),
 		(*EditVersions_MoveDirectory)(nil),
 	}
-	file_messages_actors_proto_msgTypes[185].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[186].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -18014,7 +18091,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[187].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[188].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -18033,7 +18110,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   206,
+			NumMessages:   207,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

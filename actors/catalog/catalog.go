@@ -16,11 +16,13 @@ import (
 
 // Config configures the catalog.
 type Config struct {
+	// Indexes returns the store of the index for a new user, and ends the use by earlier ones. Nil: in memory.
+	Indexes func() kv.Store
 	// ChunkBytes is how much of a snapshot is collected in one step. Writes are applied between steps, so they wait for
 	// at most one step.
 	ChunkBytes int
-	// Loaded, if not nil, is called each time the state machine has been loaded. The simulator's checkers use it to
-	// inspect the catalog and the voters between messages.
+	// Loaded, if not nil, is called each time the state machine has been loaded, and with nil before it is closed.
+	// The simulator's checkers use it to inspect the catalog and the voters between messages.
 	Loaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
 	// Direct, if not nil, reads this actor's state between its messages.
 	Direct *Direct
@@ -39,8 +41,12 @@ const (
 type Catalog struct {
 	cfg  Config
 	cat  *rules.Catalog
-	ix   kv.Index
+	ix   kv.Stored
 	meta snapshot.Meta // of the snapshot that was loaded or taken last
+
+	loader      loader
+	attempts    uint64 // to load; only the newest counts
+	encodedConf []byte
 
 	term    uint64
 	conf    *raftpb.ConfState // voters at the applied index
@@ -66,6 +72,9 @@ func New(cfg Config) *Catalog {
 	if cfg.Direct == nil {
 		cfg.Direct = &Direct{}
 	}
+	if cfg.Indexes == nil {
+		cfg.Indexes = func() kv.Store { return kv.Memory{} }
+	}
 	return &Catalog{cfg: cfg}
 }
 
@@ -75,7 +84,15 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.catalog = nil // stays nil if the actor fails in the middle of a change
-	c.handle(ctx, msg)
+	err := kv.Try(func() { c.handle(ctx, msg) })
+	if err == nil && c.ix != nil {
+		err = c.ix.Err()
+	}
+	if err != nil && !c.ended {
+		c.fail(ctx, model.Errorf(model.CodeInternal, "use index",
+			"index/ cannot be read or written, so this node stops. Nothing is lost: check the disk, and start the "+
+				"node again to rebuild the index: %w", err))
+	}
 	if c.cat != nil && !c.ended {
 		d.catalog = c
 	}
@@ -85,7 +102,9 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
-		c.onStarted(ctx)
+		c.load(ctx, nil)
+	case *messages.RebuildIndex:
+		c.onRebuildIndex(ctx, m)
 	case *loaded:
 		c.onLoaded(ctx, m)
 	case *messages.AttachCatalog:
@@ -118,7 +137,7 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.onInstalled(ctx, m)
 	case *actor.Restarting, *actor.Stopping:
 		c.ended = true
-		c.abortSnapshot()
+		c.unload()
 	}
 }
 
@@ -145,7 +164,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 		outcome, err := c.applyOne(ctx, e)
 		if err != nil {
 			c.cat.End()
-			ctx.Runtime().Halt(err)
+			c.fail(ctx, err)
 			return
 		}
 		c.syncing = false
@@ -174,7 +193,7 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 		if err != nil {
 			return nil, err
 		}
-		c.conf = conf
+		c.setConf(conf)
 		return nil, c.cat.Advance(e.Index)
 	}
 	cmd := e.Decoded

@@ -6,6 +6,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/kv"
 )
 
 // Direct looks files up without a message to any actor, on a node that leads the log as its only voter. It follows
@@ -38,7 +39,10 @@ func (d *Direct) Stat(m *messages.Stat) *messages.StatReply {
 	if d.catalog == nil || d.catalog.cat.Applied() < max(index, d.Shown()) {
 		return nil
 	}
-	reply := d.catalog.stat(m)
+	var reply *messages.StatReply
+	if kv.Try(func() { reply = d.catalog.stat(m) }) != nil {
+		return nil // the actor meets the same failure, and handles it
+	}
 	d.shown.Store(reply.Applied)
 	return reply
 }

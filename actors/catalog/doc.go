@@ -1,7 +1,7 @@
 // Package catalog is the actor around the deterministic state machine of cluster/catalog: it applies committed log
 // entries, answers lookups, and writes snapshots in chunks so that writes never wait for a whole snapshot.
 //
-// It owns the index in memory and the files in snapshots/. The rules that accept or refuse a command are in
+// It owns the index and the files in snapshots/. The rules that accept or refuse a command are in
 // cluster/catalog. An unknown command is never skipped: it halts the node.
 //
 // Invariants: entries are applied once and in order; a lookup is answered only at

@@ -125,12 +125,12 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 		return
 	}
 	f.busy = true
-	fs, req, log, knows := ctx.Runtime().FS(), f.req, ctx.Log(), c.cfg.Knows
+	fs, req, log, loader := ctx.Runtime().FS(), f.req, ctx.Log(), c.loader
 	ctx.Offload(func() any {
 		if err := snapshot.Adopt(fs, req.Index); err != nil {
 			return &installed{number: m.number, state: &loaded{err: err}}
 		}
-		l := loadOne(fs, req.Index, knows)
+		l := loader.build(req.Index)
 		if l.err == nil && (l.meta.Term != req.Term) {
 			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d",
 				l.meta.Term, req.Term)
@@ -144,6 +144,11 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 
 // onInstalled replaces the catalog's state with the verified snapshot.
 func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
+	defer func() {
+		if m.state.ix != c.ix {
+			discard(ctx, m.state.ix)
+		}
+	}()
 	f := c.fetch
 	if f == nil || m.number != f.number {
 		return

@@ -2,9 +2,11 @@ package catalog
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -16,43 +18,87 @@ import (
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
-	"tiercel/store/vfs"
 )
 
-// loaded is the newest state that could be verified.
+// loaded is a verified state.
 type loaded struct {
-	cat  *rules.Catalog
-	ix   kv.Index
-	meta snapshot.Meta
-	conf *raftpb.ConfState
-	err  error
+	attempt uint64
+	cat     *rules.Catalog
+	ix      kv.Stored
+	meta    snapshot.Meta // of the newest snapshot, which may be before the catalog's applied index
+	term    uint64
+	conf    *raftpb.ConfState
+	err     error
 }
 
-func (c *Catalog) onStarted(ctx *runtime.Context) {
-	fs, log, joined, knows := ctx.Runtime().FS(), ctx.Log(), c.cfg.Joined, c.cfg.Knows
-	ctx.Offload(func() any { return load(fs, log, joined, knows) })
+// loader loads a state outside of the mailbox.
+type loader struct {
+	cfg     Config
+	rt      runtime.Runtime
+	log     *slog.Logger
+	indexes kv.Store
 }
 
-// load reads the newest snapshot that verifies. If one is damaged it tries the previous one, whose later entries are
-// still in the log.
-func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
-	indexes, err := snapshot.List(fs)
+// load starts to load the catalog. Unless rebuild has a reason, it continues with the stored index if that is possible.
+func (c *Catalog) load(ctx *runtime.Context, rebuild error) {
+	c.unload()
+	c.attempts++
+	c.loader = loader{cfg: c.cfg, rt: ctx.Runtime(), log: ctx.Log(), indexes: c.cfg.Indexes()}
+	l, attempt := c.loader, c.attempts
+	ctx.Offload(func() any {
+		state := l.newest(rebuild)
+		state.attempt = attempt
+		return state
+	})
+}
+
+// unload stops all use of the index.
+func (c *Catalog) unload() {
+	c.abortSnapshot()
+	if c.cat != nil && c.cfg.Loaded != nil {
+		c.cfg.Loaded(nil, nil)
+	}
+	c.cat, c.ix, c.fetch = nil, nil, nil
+}
+
+func (c *Catalog) onRebuildIndex(ctx *runtime.Context, m *messages.RebuildIndex) {
+	if c.cat != nil {
+		c.load(ctx, errors.New(m.Cause))
+	}
+}
+
+// newest returns the stored index, or else builds one from the newest snapshot that verifies. If a snapshot is damaged
+// it tries the previous one, whose later entries are still in the log.
+func (l loader) newest(rebuild error) *loaded {
+	snapshots, err := snapshot.List(l.rt.FS())
 	if err != nil {
 		return &loaded{err: err}
 	}
-	if len(indexes) == 0 && joined {
-		// This node has never held the log.
+	var state *loaded
+	err = l.indexes.Open(func(ix kv.Stored, stored []byte) (err error) {
+		if rebuild != nil || len(snapshots) == 0 {
+			return cmp.Or(rebuild, errors.New("there is no snapshot"))
+		}
+		state, err = l.reopen(ix, stored, slices.Max(snapshots))
+		return err
+	})
+	switch {
+	case err == nil:
+		return state
+	case !errors.Is(err, kv.ErrNoIndex):
+		l.log.Warn("the index cannot be used; it is rebuilt from the newest snapshot and the log", "reason", err)
+	}
+	if len(snapshots) == 0 && l.cfg.Joined { // this node has never held the log
 		ix := kv.NewIndex()
-		return &loaded{cat: rules.NewAs(ix, knows), ix: ix, conf: &raftpb.ConfState{}}
+		return &loaded{cat: rules.NewAs(ix, l.cfg.Knows), ix: ix, conf: &raftpb.ConfState{}}
 	}
 	var first error
-	for _, index := range slices.Backward(indexes) {
-		l := loadOne(fs, index, knows)
-		if l.err == nil {
-			return l
+	for _, index := range slices.Backward(snapshots) {
+		if state = l.build(index); state.err == nil {
+			return state
 		}
-		log.Error("a catalog snapshot is damaged; trying the one before it", "index", index, "error", l.err)
-		first = cmp.Or(first, l.err)
+		l.log.Error("a catalog snapshot cannot be loaded; trying the one before it", "index", index, "error", state.err)
+		first = cmp.Or(first, state.err)
 	}
 	if first == nil {
 		first = model.Errorf(model.CodeCorrupt, "load catalog",
@@ -61,47 +107,127 @@ func load(fs vfs.FS, log *slog.Logger, joined bool, knows uint32) *loaded {
 	return &loaded{err: first}
 }
 
-func loadOne(fs vfs.FS, index uint64, knows uint32) *loaded {
-	ix := kv.NewIndex()
-	meta, err := snapshot.Load(fs, index, func(pairs []kv.Pair) error {
-		ix.Load(pairs)
-		return nil
-	})
-	if err != nil {
-		return &loaded{err: err}
+// reopen continues with a stored index that belongs to this node's log and includes its newest snapshot. The log actor
+// checks that it has the applied entry.
+func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, error) {
+	saved, conf := &messages.IndexState{}, &raftpb.ConfState{}
+	if err := proto.Unmarshal(stored, saved); err != nil {
+		return nil, err
 	}
-	cat := rules.NewAs(ix, knows)
-	if err := cat.Resume(meta.Index, meta.StateHash); err != nil {
-		return &loaded{err: err}
+	if saved.RaftId != l.cfg.Takeover.Self {
+		return nil, errors.New("it belongs to an earlier log of this node")
 	}
-	conf := &raftpb.ConfState{}
-	if err := proto.Unmarshal(meta.Conf, conf); err != nil {
-		return &loaded{
-			err: model.Errorf(model.CodeCorrupt, "load catalog",
-				"the voters in snapshot %d cannot be read: %w", index, err),
+	meta, err := snapshot.ReadMeta(l.rt.FS(), newest)
+	cat := rules.Reopen(ix, l.cfg.Knows, saved.Summary)
+	if err := cmp.Or(err, cat.Err(), proto.Unmarshal(saved.ConfState, conf)); err != nil {
+		return nil, err
+	}
+	if cat.Applied() < meta.Index {
+		return nil, fmt.Errorf("it ends at entry %d, before the snapshot at %d", cat.Applied(), meta.Index)
+	}
+	if cat.Applied() == meta.Index {
+		err = cat.Resume(meta.Index, meta.StateHash)
+	}
+	return &loaded{cat: cat, ix: ix, meta: meta, term: saved.Term, conf: conf}, err
+}
+
+// progressEvery is the time between two reports of a build.
+const progressEvery = 5 * time.Second
+
+// build creates an index from a snapshot. The index becomes complete only in takeOver, so a crash leaves nothing.
+func (l loader) build(index uint64) *loaded {
+	state := &loaded{conf: &raftpb.ConfState{}}
+	state.err = l.indexes.Create(func(ix kv.Stored) (err error) {
+		r := snapshot.NewReader(l.rt.FS(), index, func(pairs []kv.Pair) error {
+			ix.Load(pairs)
+			return nil
+		})
+		defer r.Close()
+		for done, reportedAt := false, l.rt.Now(); !done; {
+			if done, err = r.Next(); err != nil {
+				return err
+			}
+			if now := l.rt.Now(); now.Sub(reportedAt) >= progressEvery {
+				reportedAt = now
+				l.log.Info("building the index from a snapshot", "percent", r.Percent(), "rows", ix.Len())
+			}
 		}
-	}
-	return &loaded{cat: cat, ix: ix, meta: meta, conf: conf}
+		state.ix, state.cat, state.meta, state.term = ix, rules.NewAs(ix, l.cfg.Knows), r.Meta(), r.Meta().Term
+		if err := proto.Unmarshal(state.meta.Conf, state.conf); err != nil {
+			return model.Errorf(model.CodeCorrupt, "load catalog",
+				"the voters in snapshot %d cannot be read: %w", index, err)
+		}
+		return state.cat.Resume(index, state.meta.StateHash)
+	})
+	return state
 }
 
 func (c *Catalog) onLoaded(ctx *runtime.Context, l *loaded) {
-	if l.err != nil {
+	switch {
+	case l.attempt != c.attempts:
+	case l.err != nil:
 		ctx.Runtime().Halt(fmt.Errorf("the catalog cannot be loaded: %w", l.err))
-		return
+	default:
+		c.takeOver(ctx, l)
+		c.reportLoaded(ctx)
 	}
-	c.takeOver(ctx, l)
-	c.reportLoaded(ctx)
 }
 
-// takeOver makes a verified state the current one.
+// takeOver makes a verified state the current one, and discards the previous index.
 func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
-	c.cat, c.ix, c.meta, c.term = l.cat, l.ix, l.meta, l.meta.Term
-	c.conf = logconf.Start(l.conf, l.meta.Index, c.cfg.Takeover)
+	if c.snap != nil {
+		c.snap.walk.Close() // its next step fails
+	}
+	discard(ctx, c.ix)
+	c.cat, c.ix, c.meta, c.term = l.cat, l.ix, l.meta, l.term
+	c.setConf(logconf.Start(l.conf, l.cat.Applied(), c.cfg.Takeover))
+	c.ix.Persist(c.indexState)
+	c.ix.Flush()
 	c.syncing = true
 	if c.cfg.Loaded != nil {
 		c.cfg.Loaded(c.cat, func() *raftpb.ConfState { return c.conf })
 	}
 	c.publishLogMembers(ctx)
+}
+
+// discard removes an index, which may be nil.
+func discard(ctx *runtime.Context, ix kv.Stored) {
+	if ix == nil {
+		return
+	}
+	ix.Invalidate()
+	ctx.Offload(func() any {
+		_ = ix.Close() // its content no longer matters
+		return nil
+	})
+}
+
+func (c *Catalog) setConf(conf *raftpb.ConfState) {
+	if conf != c.conf {
+		c.conf = conf
+		c.encodedConf, _ = messages.MarshalDeterministic(conf) // cannot fail: it has only numbers
+	}
+}
+
+// indexState returns what reopen needs besides the rows. The state of a catalog that has stopped is not valid.
+func (c *Catalog) indexState() []byte {
+	if c.cat.Err() != nil {
+		return nil
+	}
+	state, _ := proto.Marshal(&messages.IndexState{ // cannot fail: it has no strings
+		RaftId: c.cfg.Takeover.Self, Term: c.term, ConfState: c.encodedConf, Summary: c.cat.Summary(),
+	})
+	return state
+}
+
+// fail stops the node after a failure of the index or of a command. The index may be the cause, so the next start
+// rebuilds it.
+func (c *Catalog) fail(ctx *runtime.Context, err error) {
+	if c.ix != nil {
+		c.ix.Invalidate()
+	}
+	c.ended = true
+	ctx.Runtime().Halt(err)
 }
 
 func (c *Catalog) onAttach(ctx *runtime.Context) {
@@ -112,9 +238,8 @@ func (c *Catalog) onAttach(ctx *runtime.Context) {
 }
 
 func (c *Catalog) reportLoaded(ctx *runtime.Context) {
-	conf, _ := messages.MarshalDeterministic(c.conf) // cannot fail: it was decoded from this format
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.CatalogLoaded{
 		Applied: c.cat.Applied(), Term: c.meta.Term, ConfState: c.meta.Conf, Snapshot: c.meta.Index,
-		AppliedTerm: c.term, AppliedConfState: conf, Rows: uint64(c.ix.Len()),
+		AppliedTerm: c.term, AppliedConfState: c.encodedConf, Rows: uint64(c.ix.Len()),
 	})
 }

@@ -27,6 +27,7 @@ const (
 type snapshotting struct {
 	to       *actor.PID
 	walk     kv.Walk
+	flushed  func() error // waits until the index on disk includes the snapshot
 	meta     snapshot.Meta
 	out      *snapshot.Writer
 	check    *snapshot.Reader // nil until the file is complete
@@ -48,6 +49,8 @@ type stepDone struct {
 
 type stepDue struct{ snap *snapshotting }
 
+var errOvertaken = model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile")
+
 func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
 		ctx.Reply(&messages.SnapshotTaken{Error: messages.FromError(
@@ -55,17 +58,12 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 				"nothing has changed since the last snapshot, or a snapshot is in progress"))})
 		return
 	}
-	conf, err := messages.MarshalDeterministic(c.conf)
-	if err != nil {
-		ctx.Runtime().Halt(err)
-		return
-	}
 	s := &snapshotting{to: ctx.Sender(), walk: c.ix.Snapshot(), applied: c.cat.Applied(), reportedAt: ctx.Now()}
 	s.meta = snapshot.Meta{
-		Index: c.cat.Applied(), Term: c.term, Conf: conf,
+		Index: c.cat.Applied(), Term: c.term, Conf: c.encodedConf,
 		StateHash: c.cat.StateHash(), ClusterVersion: c.cat.Cluster().GetClusterVersion(),
 	}
-	c.snap = s
+	c.snap, s.flushed = s, c.ix.Flush()
 	c.nextStep(ctx, s)
 }
 
@@ -77,6 +75,10 @@ func (c *Catalog) onHurrySnapshot() {
 
 func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	if s != c.snap {
+		return
+	}
+	if c.meta.Index > s.meta.Index { // the walk has ended with its index
+		c.finish(ctx, errOvertaken)
 		return
 	}
 	rt, began, bytes := ctx.Runtime(), ctx.Now(), c.cfg.ChunkBytes
@@ -95,7 +97,9 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 		case pairs != nil:
 			err = s.out.WriteChunk(pairs)
 		case s.check == nil:
-			s.check, err = snapshot.VerifyInSteps(rt.FS(), s.meta.Index), s.out.Finish()
+			if err = s.flushed(); err == nil { // else a restart would find the index too old, and rebuild it
+				s.check, err = snapshot.NewReader(rt.FS(), s.meta.Index, nil), s.out.Finish()
+			}
 		default:
 			s.verified, err = s.check.Next()
 		}
@@ -109,7 +113,7 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 	case s != c.snap:
 		return
 	case c.meta.Index > s.meta.Index:
-		c.finish(ctx, model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile"))
+		c.finish(ctx, errOvertaken)
 		return
 	case m.err != nil || s.verified:
 		c.finish(ctx, m.err)

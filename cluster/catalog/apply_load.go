@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/binary"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -19,7 +20,51 @@ func New(ix kv.Index) *Catalog { return NewAs(ix, upgrade.Newest) }
 // NewAs returns the catalog of a program that knows cluster versions up to knows. The simulator runs older nodes with
 // it.
 func NewAs(ix kv.Index, knows uint32) *Catalog {
-	c := &Catalog{
+	c := empty(ix, knows)
+	ix.Ascend("", func(key, value string) bool {
+		c.hash.add(key, value)
+		return c.load(key, value)
+	})
+	return c.loaded()
+}
+
+// LargeTables are the key prefixes, in order, of the rows whose number grows with files or requests. The catalog caches
+// nothing of them except its Summary.
+var LargeTables = []string{
+	prefixCharge, prefixShare, prefixDeadline, prefixLinked, prefixFile, prefixIdempotency, prefixAge, prefixSchedule,
+	prefixManifest, prefixNull, prefixReference,
+}
+
+// Summary returns what Reopen cannot derive without reading LargeTables: the state hash and the sums by tier. It is
+// valid between batches, and while End ends the batch of the index.
+func (c *Catalog) Summary() []byte {
+	out := append(make([]byte, 0, summaryBytes), c.hash.bytes()...)
+	for _, use := range c.byTier {
+		out = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, uint64(use.files)), uint64(use.bytes))
+	}
+	return out
+}
+
+const summaryBytes = 16 + 16*len(tierUse{})
+
+// Reopen is NewAs for an index whose Summary is known. It reads no row of LargeTables but the first.
+func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
+	c := empty(ix, knows)
+	if len(summary) != summaryBytes {
+		c.halt(model.CodeCorrupt, "the summary of the index has %d bytes, not %d", len(summary), summaryBytes)
+		return c
+	}
+	word := func(i int) uint64 { return binary.BigEndian.Uint64(summary[8*i:]) }
+	c.hash = multiset{hi: word(0), lo: word(1)}
+	for i := range c.byTier {
+		c.byTier[i].files, c.byTier[i].bytes = int64(word(2+2*i)), int64(word(3+2*i))
+	}
+	kv.AscendOutside(ix, LargeTables, c.load)
+	return c.loaded()
+}
+
+func empty(ix kv.Index, knows uint32) *Catalog {
+	return &Catalog{
 		knows:     knows,
 		ix:        ix,
 		workers:   map[string]*messages.WorkerRow{},
@@ -35,10 +80,10 @@ func NewAs(ix kv.Index, knows uint32) *Catalog {
 		lifecycle: map[string]lifecycle.Rules{},
 		expiry:    &messages.ExpiryRow{},
 	}
-	ix.Ascend("", func(key, value string) bool {
-		c.hash.add(key, value)
-		return c.load(key, value)
-	})
+}
+
+// loaded derives what needs rows of several kinds.
+func (c *Catalog) loaded() *Catalog {
 	for _, u := range c.uploads {
 		c.deriveUpload(u)
 	}

@@ -62,10 +62,24 @@ func loadFile(fsys vfs.FS, name string, index uint64, fn func([]kv.Pair) error) 
 // Verify reads a snapshot to its end and returns an error if it is damaged.
 func Verify(fsys vfs.FS, index uint64) (Meta, error) { return Load(fsys, index, nil) }
 
-// VerifyInSteps returns a Reader that does the work of Verify. It opens the file in its first step.
-func VerifyInSteps(fsys vfs.FS, index uint64) *Reader {
-	return &Reader{fs: fsys, name: fileName(index), index: index}
+// NewReader returns a Reader that does the work of Load, or of Verify if fn is nil. Its first step opens the file.
+func NewReader(fsys vfs.FS, index uint64, fn func([]kv.Pair) error) *Reader {
+	return &Reader{fs: fsys, name: fileName(index), index: index, fn: fn}
 }
+
+// ReadMeta returns the description of a snapshot. It verifies nothing else.
+func ReadMeta(fsys vfs.FS, index uint64) (Meta, error) {
+	r := NewReader(fsys, index, nil)
+	defer r.Close()
+	_, err := r.Next()
+	return r.meta, err
+}
+
+// Meta returns the snapshot's description, after the first step.
+func (r *Reader) Meta() Meta { return r.meta }
+
+// Percent returns how much of the file has been read, after the first step.
+func (r *Reader) Percent() int64 { return 100 * r.offset / max(1, r.window.Size) }
 
 // fnError marks an error of the caller's function.
 type fnError struct{ error }

@@ -34,6 +34,7 @@ type Dir struct {
 
 	mu      sync.Mutex // held during Open and Create
 	indexes []*index   // that may be open
+	newest  uint64     // number of an index; none is used twice, because Close removes its directory late
 }
 
 // NewDir returns a Dir without touching the disk.
@@ -142,15 +143,13 @@ func (u user) Create(fill func(kv.Stored) error) error {
 			return err
 		}
 		u.indexes = slices.DeleteFunc(u.indexes, func(x *index) bool { return x.closed.Load() })
-		for _, x := range u.indexes { // an invalid index has another name on disk
-			numbers = append(numbers, x.number)
-		}
-		return u.with(slices.Max(append(numbers, 0))+1, false, func(x *index) error { return fill(x) })
+		return u.with(slices.Max(append(numbers, u.newest))+1, false, func(x *index) error { return fill(x) })
 	})
 }
 
 // with opens or creates an index and calls fn. It removes the index after any error, unless its user was replaced.
 func (u user) with(number uint64, exists bool, fn func(*index) error) error {
+	u.newest = max(u.newest, number)
 	x, err := openIndex(u, number, exists)
 	if err != nil {
 		u.remove(u.path(number))

@@ -14,20 +14,21 @@ import (
 
 // Server is the validated configuration of `tiercel server`.
 type Server struct {
-	DataDir   string   // not empty
-	HTTP      string   // host:port; port 0 picks a free one
-	S3        string   // host:port of the S3 interface; port 0 picks a free one; empty: off
-	S3Domain  string   // buckets are also its subdomains; empty: only paths name them
-	RPC       string   // host:port; port 0 picks a free one
-	Advertise string   // host:port for other nodes; empty: RPC as bound
-	Join      []string // rpc addresses of nodes of the cluster to join; none: found one
-	Discovery Discovery
-	DiskType  string // auto, nvme, ssd, hdd
-	DC        string // label; may be empty
-	Rack      string // label; may be empty
-	Host      string // label; empty: the machine's id
-	Name      string // empty: Host, or else the host name
-	Capacity  int64  // bytes the node may use; 0: auto, what the file system has
+	DataDir    string   // not empty
+	HTTP       string   // host:port; port 0 picks a free one
+	S3         string   // host:port of the S3 interface; port 0 picks a free one; empty: off
+	S3Domain   string   // buckets are also its subdomains; empty: only paths name them
+	RPC        string   // host:port; port 0 picks a free one
+	Advertise  string   // host:port for other nodes; empty: RPC as bound
+	Join       []string // rpc addresses of nodes of the cluster to join; none: found one
+	Discovery  Discovery
+	DiskType   string // auto, nvme, ssd, hdd
+	DC         string // label; may be empty
+	Rack       string // label; may be empty
+	Host       string // label; empty: the machine's id
+	Name       string // empty: Host, or else the host name
+	Capacity   int64  // bytes the node may use; 0: auto, what the file system has
+	IndexCache int64  // bytes; 0: by the size of the memory
 
 	HeartbeatInterval       time.Duration
 	MasterHeartbeatInterval time.Duration
@@ -144,7 +145,10 @@ var settings = []setting{
 		usage: "`LABEL` of the failure domain; a host never has two copies of a file (default: the machine's id)",
 		parse: func(s *Server, v string) error { return parseLabel(&s.Host, v) }},
 	{name: "capacity", value: "auto", usage: "`BYTES` the node may use, such as 500GiB; auto: the whole file system",
-		parse: func(s *Server, v string) error { return parseCapacity(&s.Capacity, v) }},
+		parse: func(s *Server, v string) error { return parseSize(&s.Capacity, v, minCapacity) }},
+	{name: "index-cache", value: "auto",
+		usage: "`BYTES` of memory that cache the file index; auto: a tenth of the memory, at most 256MiB",
+		parse: func(s *Server, v string) error { return parseSize(&s.IndexCache, v, MinIndexCache) }},
 	{name: "heartbeat-interval", value: "30s", usage: "`DURATION` between a worker's heartbeats, 50ms to 1h",
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.HeartbeatInterval, v, minHeartbeat, maxHeartbeat)
@@ -251,7 +255,10 @@ func parseLabel(dst *string, v string) error {
 	return nil
 }
 
-func parseCapacity(dst *int64, v string) error {
+// MinIndexCache is the least value of --index-cache, in bytes.
+const MinIndexCache = 8 << 20
+
+func parseSize(dst *int64, v string, least int64) error {
 	if v == "auto" {
 		*dst = 0
 		return nil
@@ -260,8 +267,8 @@ func parseCapacity(dst *int64, v string) error {
 	if err != nil {
 		return err
 	}
-	if n < minCapacity {
-		return fmt.Errorf("%q is too small; the least is %s", v, FormatBytes(minCapacity))
+	if n < least {
+		return fmt.Errorf("%q is too small; the least is %s", v, FormatBytes(least))
 	}
 	*dst = n
 	return nil

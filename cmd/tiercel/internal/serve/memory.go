@@ -1,12 +1,17 @@
 package serve
 
 import (
+	"cmp"
 	"log/slog"
 	"math"
+	"path/filepath"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/store/kv/lsm"
 )
 
 // memory holds a node's memory limits, in bytes.
@@ -14,6 +19,7 @@ type memory struct {
 	limit   int64 // for the Go heap and all other memory; math.MaxInt64 means no limit
 	bodies  int64 // file content on its way to disk or waiting for a master
 	batches int64 // batches that are being decoded or answered
+	index   int64 // cache of the index, unless --index-cache is given
 	floor   int64 // ballast for the garbage collector (see Run)
 }
 
@@ -23,7 +29,7 @@ const (
 	usedShare = 0.8
 	// A body is in memory several times while it is written and sent to other nodes, and other
 	// nodes send theirs here: bodies and batches get small parts of the limit.
-	bodyPart, batchPart, floorPart = 8, 16, 16
+	bodyPart, batchPart, indexPart, floorPart = 8, 16, 8, 16
 )
 
 // limitMemory makes the garbage collector respect the limit of the container, or else the
@@ -48,6 +54,14 @@ func sizeMemory(limit int64) memory {
 		limit:   limit,
 		bodies:  min(256<<20, max(4*model.MaxExtentBytes, limit/bodyPart)),
 		batches: min(256<<20, max(2*model.MaxExtentBytes, limit/batchPart)),
+		index:   min(256<<20, max(config.MinIndexCache, limit/indexPart)),
 		floor:   min(32<<20, limit/floorPart),
 	}
+}
+
+func (s *serving) newIndexes() *lsm.Dir {
+	return lsm.NewDir(lsm.Options{
+		Path: filepath.Join(s.cfg.DataDir, "index"), CacheBytes: cmp.Or(s.cfg.IndexCache, s.memory.index),
+		Tables: catalog.LargeTables, Log: s.log,
+	})
 }

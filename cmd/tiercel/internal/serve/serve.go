@@ -27,6 +27,7 @@ import (
 	"tiercel/httpapi"
 	"tiercel/internal/version"
 	"tiercel/messages"
+	"tiercel/store/kv/lsm"
 	"tiercel/store/vfs"
 )
 
@@ -111,6 +112,7 @@ type serving struct {
 	cfg      config.Server
 	log      *slog.Logger
 	data     *actors.Data
+	indexes  *lsm.Dir
 	node     *live.Node
 	client   *edge.Client
 	licence  licence
@@ -160,6 +162,7 @@ func (s *serving) open(ctx context.Context) error {
 	if s.data, err = actors.OpenData(fs, rand.Reader, joins); err != nil {
 		return err
 	}
+	s.indexes = s.newIndexes()
 	s.warnSetAside(s.data.Dir.SetAside())
 	if g := s.data.GaveUp; g != nil {
 		s.log.Warn("this node had to discard its log", "notice", g.Notice())
@@ -210,7 +213,7 @@ func (s *serving) open(ctx context.Context) error {
 
 func (s *serving) options() actors.Options {
 	opt := actors.DefaultOptions()
-	opt.DriveLink = s.links.drive
+	opt.DriveLink, opt.Indexes = s.links.drive, s.indexes.Attach
 	// Raft counts its heartbeats in ticks; the interval is the operator's.
 	opt.Tick = min(opt.Tick, max(10*time.Millisecond, s.cfg.MasterHeartbeatInterval/4))
 	opt.HeartbeatTicks = max(1, int(s.cfg.MasterHeartbeatInterval/opt.Tick))
@@ -277,7 +280,7 @@ func (s *serving) close() error {
 		errs = append(errs, s.node.Stop())
 	}
 	if s.data != nil {
-		errs = append(errs, s.data.Close())
+		errs = append(errs, s.indexes.Close(), s.data.Close())
 	}
 	if s.closeTraces != nil {
 		s.closeTraces()

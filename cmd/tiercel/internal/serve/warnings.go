@@ -38,6 +38,10 @@ func (s *serving) watchWarnings() func() []*messages.Warning {
 	})
 	return func() []*messages.Warning {
 		out := slices.Concat(*ofFiles.Load(), warning.PeerUnreachable.Each(s.node.OneWay()...))
+		if s.indexes.DiskFull() {
+			out = append(out, warning.DiskFull.Each("the file index waits for room on its disk, and writes will stop "+
+				"unless you free some space")...)
+		}
 		if redone := s.notices.Load(); redone != nil {
 			out = append(out, warning.ChangesRedone.Each(*redone...)...)
 		}
