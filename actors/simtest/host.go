@@ -35,6 +35,7 @@ type host struct {
 	data    *actors.Data
 	catalog *rules.Catalog // nil while it holds none
 	conf    func() *raftpb.ConfState
+	index   storedIndex
 	ready   bool
 	reason  string
 	gone    bool          // replaced: it will never come back
@@ -107,6 +108,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	}
 	if h.story.booted != nil {
 		opt.DriveLink = func(name string, ended func(bool)) func() { return h.driveLink(name, ended) }
+	}
+	if h.story.params.StoredIndex && h.number%2 == 1 {
+		opt.Indexes = h.index.boot()
 	}
 	opt.UploadIdle = 5 * time.Second
 	opt.Announced = func(ready bool, reason string) { h.ready, h.reason = ready, reason }

@@ -17,7 +17,7 @@ import (
 func storm(seed uint64) Params {
 	return Params{
 		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
-		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
+		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2, StoredIndex: seed%7 == 3,
 	}
 }
 
@@ -72,6 +72,7 @@ func cluster(seed uint64) Params {
 	return Params{
 		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 25,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
+		StoredIndex: seed%7 == 3,
 	}
 }
 

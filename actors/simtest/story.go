@@ -23,6 +23,8 @@ type Params struct {
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
+	// StoredIndex gives every second node, from the first on, an index on Pebble.
+	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
 	ArchiveEvery time.Duration
 	Clients      int
@@ -87,6 +89,11 @@ func Run(p Params) Outcome {
 	defer sim.DeterministicRand(p.Seed)()
 	p.Nodes = max(1, p.Nodes)
 	s := newStory(p)
+	defer func() {
+		for _, h := range s.hosts {
+			h.index.close()
+		}
+	}()
 	for range p.Nodes {
 		s.addHost()
 	}

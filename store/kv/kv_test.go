@@ -1,29 +1,55 @@
-package kv
+package kv_test
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/store/kv"
+	"tiercel/store/kv/lsm"
 )
 
-func allPairs(x Index, from string) []Pair {
-	var pairs []Pair
+type pair kv.Pair
+
+// eachEngine runs a test with each implementation of Index. On disk, the keys that begin with 1, 2 or a are not in
+// memory.
+func eachEngine(t *testing.T, test func(t *testing.T, newIndex func() kv.Stored)) {
+	t.Run("buntdb", func(t *testing.T) { test(t, kv.NewIndex) })
+	t.Run("pebble", func(t *testing.T) {
+		test(t, func() (x kv.Stored) {
+			dir := lsm.NewDir(lsm.Options{
+				Path: "index", FS: vfs.NewMem(), CacheBytes: 1 << 20, Tables: []string{"1", "2", "a"},
+				Log: slog.New(slog.DiscardHandler),
+			})
+			t.Cleanup(func() { require.NoError(t, dir.Close()) })
+			require.NoError(t, dir.Attach().Create(func(created kv.Stored) error { x = created; return nil }))
+			return x
+		})
+	})
+}
+
+func allPairs(x kv.Index, from string) []pair {
+	var pairs []pair
 	x.Ascend(from, func(key, value string) bool {
-		pairs = append(pairs, Pair{key, value})
+		pairs = append(pairs, pair{key, value})
 		return true
 	})
 	return pairs
 }
 
-func TestIndex_GetsSetsDeletesAndAscends(t *testing.T) {
+func TestIndex_GetsSetsDeletesAndAscends(t *testing.T) { eachEngine(t, getsSetsDeletesAndAscends) }
+
+func getsSetsDeletesAndAscends(t *testing.T, newIndex func() kv.Stored) {
 	for _, batched := range []bool{false, true} {
 		t.Run(fmt.Sprintf("batched %v", batched), func(t *testing.T) {
-			x := NewIndex()
+			x := newIndex()
 			if batched {
 				x.Begin()
 			}
@@ -47,8 +73,8 @@ func TestIndex_GetsSetsDeletesAndAscends(t *testing.T) {
 			assert.Equal(t, "2", previous)
 			_, deleted = x.Delete("b")
 			assert.False(t, deleted)
-			assert.Equal(t, []Pair{{"", "empty"}, {"a", ""}, {"a\x00z", "3"}, {"\xff", "4"}}, allPairs(x, ""))
-			assert.Equal(t, []Pair{{"a\x00z", "3"}, {"\xff", "4"}}, allPairs(x, "a\x00"))
+			assert.Equal(t, []pair{{"", "empty"}, {"a", ""}, {"a\x00z", "3"}, {"\xff", "4"}}, allPairs(x, ""))
+			assert.Equal(t, []pair{{"a\x00z", "3"}, {"\xff", "4"}}, allPairs(x, "a\x00"))
 			if batched {
 				x.End()
 			}
@@ -61,7 +87,7 @@ func TestIndex_GetsSetsDeletesAndAscends(t *testing.T) {
 }
 
 func TestIndex_WrongUseIsNotSilent(t *testing.T) {
-	x := NewIndex()
+	x := kv.NewIndex()
 	assert.Panics(t, func() { x.End() })
 	x.Begin()
 	assert.Panics(t, func() { x.Begin() })
@@ -71,19 +97,23 @@ func TestIndex_WrongUseIsNotSilent(t *testing.T) {
 	walk.Close()
 	walk.Close()
 	assert.NotPanics(t, func() { x.Snapshot().Close() })
-	require.NoError(t, x.(*buntIndex).Close())
+	require.NoError(t, x.Close())
 }
 
 func TestIndex_AWalkReturnsTheStateOfItsBeginningWhateverIsWritten(t *testing.T) {
+	eachEngine(t, walksWhileWritten)
+}
+
+func walksWhileWritten(t *testing.T, newIndex func() kv.Stored) {
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 2))
-		x, live := NewIndex(), map[string]string{}
+		x, live := newIndex(), map[string]string{}
 		key := func() string { return fmt.Sprint(random.IntN(300)) }
 		set := func(k, v string) { x.Set(k, v); live[k] = v }
 		for i := range 150 {
 			set(key(), fmt.Sprint("old", i))
 		}
-		want, got := maps.Clone(live), []Pair(nil)
+		want, got := maps.Clone(live), []pair(nil)
 		walk := x.Snapshot()
 		for step := 0; ; step++ {
 			x.Begin()
@@ -106,19 +136,74 @@ func TestIndex_AWalkReturnsTheStateOfItsBeginningWhateverIsWritten(t *testing.T)
 			if pairs == nil {
 				break
 			}
-			got = append(got, pairs...)
+			for _, p := range pairs {
+				got = append(got, pair(p))
+			}
 		}
 		assert.Nil(t, walk.Next(100), "the end is the end")
-		wantPairs := []Pair{}
+		wantPairs := []pair{}
 		for _, k := range slices.Sorted(maps.Keys(want)) {
-			wantPairs = append(wantPairs, Pair{k, want[k]})
+			wantPairs = append(wantPairs, pair{k, want[k]})
 		}
 		require.Equal(t, wantPairs, got, "seed %d", seed)
-		after := []Pair{}
+		after := []pair{}
 		for _, k := range slices.Sorted(maps.Keys(live)) {
-			after = append(after, Pair{k, live[k]})
+			after = append(after, pair{k, live[k]})
 		}
 		require.Equal(t, after, allPairs(x, ""), "seed %d: the index itself has all writes", seed)
 		require.Equal(t, len(live), x.Len())
 	}
+}
+
+func TestIndex_AgreesWithAMapWhileRangesAreEmptiedAndFilled(t *testing.T) {
+	eachEngine(t, agreesWithAMap)
+}
+
+func agreesWithAMap(t *testing.T, newIndex func() kv.Stored) {
+	for seed := range uint64(10) {
+		random := rand.New(rand.NewPCG(seed, 3))
+		x, live := newIndex(), map[string]string{}
+		for step := range 200 {
+			x.Begin()
+			for n, left, deletes := random.IntN(4000), 1<<random.IntN(10), random.IntN(2) == 0; left > 0; left-- {
+				key, value := fmt.Sprintf("%04d", n+left), fmt.Sprint(step)
+				want, had := live[key]
+				previous, found := "", false
+				if delete(live, key); deletes {
+					previous, found = x.Delete(key)
+				} else {
+					previous, found = x.Set(key, value)
+					live[key] = value
+				}
+				require.True(t, previous == want && found == had, "seed %d, key %s", seed, key)
+			}
+			if step%2 == 0 {
+				x.End()
+			}
+			from, want := fmt.Sprintf("%04d", random.IntN(4000)), []pair(nil)
+			for _, key := range slices.Sorted(maps.Keys(live)) {
+				if key >= from {
+					want = append(want, pair{key, live[key]})
+				}
+			}
+			require.True(t, slices.Equal(want, allPairs(x, from)), "seed %d, step %d", seed, step)
+			if step%2 == 1 {
+				x.End()
+			}
+			require.Equal(t, len(live), x.Len())
+		}
+	}
+}
+
+func TestAscendOutside_SkipsThePrefixes(t *testing.T) {
+	x := kv.NewIndex()
+	for _, key := range []string{"a", "b/", "b/1", "b0", "d/1", "e/1", "e/2", "f", "g/1"} {
+		x.Set(key, "")
+	}
+	var got []string
+	kv.AscendOutside(x, []string{"b/", "c/", "d/", "e/", "g/", "h/"}, func(key, _ string) bool {
+		got = append(got, key)
+		return true
+	})
+	assert.Equal(t, []string{"a", "b0", "f"}, got)
 }

@@ -141,7 +141,10 @@ func (x *index) Close() (err error) {
 		if x.walk != nil {
 			x.walk.Close()
 		}
-		if err = x.db.Close(); x.invalid.Load() {
+		if err = x.db.Close(); errors.Is(err, errStopped) {
+			err = nil
+		}
+		if x.invalid.Load() {
 			x.remove(x.path(x.number))
 			x.remove(x.path(x.number) + invalidSuffix)
 		}
