@@ -31,6 +31,7 @@ type Options struct {
 	HeartbeatTicks     int
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // of log between two catalog snapshots
+	LogMemoryBytes     int   // of the newest entries of the log in memory
 	SnapshotChunkBytes int   // collected in one step, between writes
 	MaxVolumeBytes     uint64
 	ReserveBytes       uint64 // of the disk kept free of new content
@@ -80,6 +81,7 @@ type Options struct {
 func DefaultOptions() Options {
 	return Options{
 		Tick: 50 * time.Millisecond, HeartbeatTicks: 10, ElectionTicks: 45,
+		LogMemoryBytes:     32 << 20,
 		SnapshotEveryBytes: 64 << 20, SnapshotChunkBytes: 64 << 10, MaxVolumeBytes: 1 << 30, ReserveBytes: 256 << 20,
 		ReportEvery: time.Second, DefaultBudget: 30 * time.Second, QueueBytes: 256 << 20, UploadIdle: 2 * time.Minute,
 		VolumesOpen: 2, HashEvery: 1024, ReplicationFactor: 2, IdempotencyKeys: 10_000, Worker: &messages.WorkerRow{},
@@ -172,7 +174,7 @@ func (t *tree) children() []node.Child {
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
 				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
-				MarkLog: data.Dir.MarkLog,
+				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes,
 			})
 		}},
 		{Name: "worker", Producer: func() runtime.Actor {

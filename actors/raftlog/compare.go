@@ -19,6 +19,9 @@ func (l *Log) compare(ctx *runtime.Context, frame *messages.RaftMessages, m *raf
 		m.GetTerm() == own.Committed.Term {
 		return false
 	}
+	if l.storage.awaitsTerms(prev.Index) {
+		return true // the leader repeats its message
+	}
 	terms := make([]uint64, 0, len(m.GetEntries()))
 	for _, e := range m.GetEntries() {
 		terms = append(terms, e.GetTerm())

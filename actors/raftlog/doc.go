@@ -4,7 +4,8 @@
 // It keeps the order "persist, then send, then apply": an entry reaches the catalog only after the fsync that covers
 // it, and no vote or acknowledgement leaves the node before the fsync of what it promises. It refuses proposals and
 // reads while this node does not lead or has no contact with a quorum, commands above model.MaxCommandBytes, and
-// everything while its disk is full. A failed fsync ends the process, because nobody knows then what is on disk.
+// proposals while its disk is full or the catalog is far behind. A failed fsync ends the process, because nobody knows
+// then what is on disk.
 //
 // On a node that is neither voter nor learner the actor is idle, without entries and voters, until a leader sends a
 // snapshot.
@@ -14,7 +15,7 @@
 // applied. Otherwise a lone voter would answer with an old index right after a restart. - The log is truncated only
 // below the previous verified snapshot. - Voters change only by joint consensus, one change at a time.
 //
-// Read first: log.go (messages), ready.go (from Raft to disk, network and catalog), open.go (start), peers.go
-// (network), silence.go (which voter campaigns when), members.go (voters). history.go and awaited.go handle disks that
-// were restored from an older state.
+// Read first: log.go (messages), ready.go (from Raft to disk and network), deliver.go (to the catalog), open.go
+// (start), peers.go (network), followers.go (those that are far behind), silence.go (which voter campaigns when),
+// members.go (voters). history.go and awaited.go handle disks that were restored from an older state.
 package raftlog

@@ -150,12 +150,9 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 		"reason", d.restored)
 }
 
-// termAt returns the term of an entry, or 0 if this node no longer has it.
+// termAt returns the term of an entry, or 0 if this node no longer has it or has not loaded it (storage.awaitsTerms).
 func (l *Log) termAt(index uint64) uint64 {
 	term, err := l.storage.Term(index)
-	if err != nil {
-		term, err = l.wal.Term(index)
-	}
 	if err != nil {
 		return 0
 	}

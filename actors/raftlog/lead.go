@@ -34,7 +34,8 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	}
 	l.leader, l.term, l.leading = s.Lead, term, leading
 	l.ownTermIndex, l.ownTermDone = 0, false
-	l.encoded = nil
+	l.encoded, l.storage.pieces = nil, nil
+	clear(l.peers.fetching)
 	if !leading {
 		l.silence.cutOff = false
 		l.dropReads(ctx)
@@ -76,6 +77,9 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 		return // meant for this actor before its restart; the catalog reports its position again
 	}
 	l.applied = m.Applied
+	if l.attached {
+		l.rebuilds = 0
+	}
 	if l.leading && !l.ownTermDone && l.ownTermIndex != 0 && l.applied >= l.ownTermIndex {
 		l.ownTermDone = true
 		l.succession.win(l.term, ctx.Now())
@@ -86,7 +90,6 @@ func (l *Log) onApplied(ctx *runtime.Context, m *messages.EntriesApplied) {
 		}
 		l.announce(ctx)
 	}
-	l.trimMemory()
 	l.advanceAll(ctx)
 }
 
@@ -111,20 +114,4 @@ func (l *Log) finishReads(ctx *runtime.Context, states []raft.ReadState) {
 			Header: &messages.Header{Request: r.request}, Index: s.Index, Term: l.term,
 		})
 	}
-}
-
-// trimMemory drops applied entries from memory; the write-ahead log has them. If there are other members, it keeps
-// those after the newest snapshot: a follower that is far behind gets that snapshot and then needs the entries after
-// it.
-func (l *Log) trimMemory() {
-	first, err := l.storage.FirstIndex()
-	if err != nil || l.applied < first+2*memoryEntries {
-		return
-	}
-	to := l.applied - memoryEntries
-	if len(l.conf.Voters)+len(l.conf.Learners) > 1 {
-		to = min(to, l.storage.newest.GetIndex())
-	}
-	// Compact fails only if the entries are already gone.
-	_ = l.storage.Compact(to)
 }

@@ -22,6 +22,7 @@ type Config struct {
 	HeartbeatTicks     int
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // log bytes between two snapshots, at least
+	MemoryBytes        int   // of committed entries in memory; older ones are read from the write-ahead log
 	Takeover           logconf.Takeover
 	// OpenWAL opens the write-ahead log. It first closes the one that this actor had open before a restart, so that two
 	// never write to the same directory.
@@ -42,31 +43,35 @@ const (
 	maxMessageBytes     = 256 << 10 // of entries in one Raft message
 	maxInflight         = 64        // Raft messages to one follower without an answer
 	deliverChunkBytes   = 4 << 20
-	deliverWindow       = 1 << 16 // entries handed to the catalog and not yet applied
+	deliverWindowBytes  = 16 << 20 // of entries handed to the catalog and not yet applied
+	chunkEntries        = 1 << 13  // in one read from the write-ahead log
 	fullDiskRetry       = 250 * time.Millisecond
-	memoryEntries       = 4096 // kept in memory behind the applied index
 )
 
-// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log, one
-// operation at a time (diskBusy).
+// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at most
+// one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
 type Log struct {
 	cfg     Config
 	wal     *wal.Log
 	storage *storage
 	node    *raft.RawNode
 
-	diskBusy bool
-	diskFull bool
-	pausing  bool              // the disk is full; retryDisk ends the pause
-	readNext bool              // the next disk operation is a read for the catalog, not an append
-	state    *raftpb.HardState // newest persisted
+	diskBusy    bool
+	diskFull    bool
+	pausing     bool // the disk is full; retryDisk ends the pause
+	reading     bool
+	prefetching bool
+	state       *raftpb.HardState // newest persisted
 
 	ready     *pendingReady // being persisted, or next
 	committed uint64        // newest committed index
 	delivered uint64        // newest index handed to the catalog
 	applied   uint64        // newest index the catalog has applied
 	attached  bool          // the catalog has reported its position
-	starting  bool          // the state for the RawNode is being read
+	window    window
+	rebuilds  int // RebuildIndex requests since the catalog last applied an entry
+	// starting is the catalog's newest report while the state for the RawNode is being read, else nil.
+	starting *messages.CatalogLoaded
 
 	leading      bool
 	leader       uint64
@@ -80,7 +85,7 @@ type Log struct {
 
 	conf            *raftpb.ConfState
 	changing        uint64 // index of the newest configuration change
-	snapshotRows    uint64 // of the catalog at its newest snapshot; 0 before the first since the start
+	snapshotRows    uint64 // of the catalog at its newest snapshot, or when it was loaded
 	bytesSinceSnap  int64
 	snapshotting    bool
 	hurried         bool         // the catalog was told to hurry with the snapshot in progress
@@ -161,6 +166,8 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 		l.onPersisted(ctx, m)
 	case *entriesRead:
 		l.onEntriesRead(ctx, m)
+	case *prefetched:
+		l.onPrefetched(ctx, m)
 	case *messages.EntriesApplied:
 		l.onApplied(ctx, m)
 	case *messages.SnapshotAdvanced:
@@ -266,6 +273,8 @@ func (l *Log) refuseProposal() error {
 	case l.diskFull:
 		return model.Errorf(model.CodeClusterFull, "propose",
 			"the disk of the log is full; free some space, the write is tried again")
+	case l.window.stalled || !l.attached:
+		return model.Errorf(model.CodeOverloaded, "propose", "the catalog is behind the log; the write is tried again")
 	}
 	return nil
 }

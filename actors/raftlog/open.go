@@ -3,6 +3,7 @@ package raftlog
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -39,7 +40,7 @@ func (l *Log) onOpened(ctx *runtime.Context, o *walOpened) {
 	}
 	l.wal = o.wal
 	l.state = &raftpb.HardState{Term: &o.rec.State.Term, Vote: &o.rec.State.Vote, Commit: &o.rec.State.Commit}
-	l.storage = &storage{MemoryStorage: raft.NewMemoryStorage()}
+	l.storage = &storage{MemoryStorage: raft.NewMemoryStorage(), wal: o.wal}
 	l.committed = o.rec.State.Commit
 	// The catalog reports the voters and its position when it starts. That may have been before this actor started.
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.AttachCatalog{LogFirst: o.rec.First})
@@ -50,67 +51,131 @@ func (l *Log) onCatalogLoaded(ctx *runtime.Context, m *messages.CatalogLoaded) {
 		return // onOpened asks the catalog again
 	}
 	if l.node != nil {
-		// The catalog was restarted: deliver entries again from its position on.
-		l.attached, l.applied, l.delivered = true, m.Applied, m.Applied
-		l.snapshotting = false
-		l.installFailed(ctx, model.Errorf(model.CodeUnavailable, "install snapshot", "the catalog was restarted"))
-		l.advanceAll(ctx)
+		l.reattach(ctx, m)
 		return
 	}
-	if l.starting {
-		return
+	busy := l.starting != nil
+	if l.starting = m; busy {
+		return // see onStartState
 	}
-	l.starting = true
 	w, committed, takeover := l.wal, l.committed, l.cfg.Takeover
 	fs, identity := ctx.Runtime().FS(), l.cfg.Identity
 	ctx.Offload(func() any {
 		b := readStartState(w, committed, m, takeover)
-		if len(b.conf.Voters)+len(b.conf.Learners) == 1 {
+		if !b.rebuild && len(b.conf.GetVoters())+len(b.conf.GetLearners()) == 1 {
 			b.err = cmp.Or(datadir.RefuseShortLog(fs, identity(), w.Last()), b.err)
 		}
 		return b
 	})
 }
 
-// startState is what the RawNode starts with: the voters at the commit index, and the entries that Raft keeps in
-// memory.
+// reattach delivers entries again from the position of a catalog that was restarted. If the log no longer reaches back
+// to that position, onEntriesRead finds out.
+func (l *Log) reattach(ctx *runtime.Context, m *messages.CatalogLoaded) {
+	l.attach(m)
+	l.snapshotting = false
+	l.installFailed(ctx, model.Errorf(model.CodeUnavailable, "install snapshot", "the catalog was restarted"))
+	last, _ := l.end()
+	if term := l.termAt(m.Applied); !atSnapshot(m) && (m.Applied > last || term != 0 && term != m.AppliedTerm) {
+		l.rebuildIndex(ctx, notInLog(m))
+	}
+	l.advanceAll(ctx)
+}
+
+func (l *Log) attach(m *messages.CatalogLoaded) {
+	l.attached, l.applied, l.delivered, l.window = true, m.Applied, m.Applied, window{}
+	l.snapshotRows = m.Rows
+}
+
+// atSnapshot reports whether the catalog has the state of its newest snapshot, so that a rebuild would change nothing.
+func atSnapshot(m *messages.CatalogLoaded) bool {
+	return m.Applied == m.Snapshot && m.AppliedTerm == m.Term
+}
+
+func notInLog(m *messages.CatalogLoaded) string {
+	return fmt.Sprintf("the index is at entry %d of term %d, which the log does not have", m.Applied, m.AppliedTerm)
+}
+
+// maxRebuilds limits RebuildIndex requests in a row. One is not enough: a report may have been sent before the request
+// arrived, and a catalog that restarts loses the request.
+const maxRebuilds = 3
+
+// rebuildIndex makes the catalog start again from its newest snapshot. It gets no entries until its next report.
+func (l *Log) rebuildIndex(ctx *runtime.Context, cause string) {
+	l.attached = false
+	if l.rebuilds++; l.rebuilds > maxRebuilds {
+		ctx.Runtime().Halt(model.Errorf(model.CodeCorrupt, "open log",
+			"the catalog does not fit the log although its index was rebuilt: %s. %s", cause, wal.DamagedHelp))
+		return
+	}
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.RebuildIndex{Cause: cause})
+}
+
+// startState is what the RawNode starts with: the voters at the commit index, and the entries after it.
 type startState struct {
 	loaded    *messages.CatalogLoaded
+	rebuild   bool   // the log cannot continue from the catalog's position; the other fields are not valid
 	base      uint64 // newest committed entry, which Raft takes as applied
-	conf      *raftpb.ConfState
-	confIndex uint64 // of the newest change of conf
-	newest    *raftpb.SnapshotMetadata
-	before    uint64 // index before the first entry in memory
 	term      uint64 // of it
+	conf      *raftpb.ConfState
+	confIndex uint64 // see storage.confIndex
+	newest    *raftpb.SnapshotMetadata
 	entries   []*raftpb.Entry
 	err       error
 }
 
-// readStartState reads the entries after the newest snapshot. If the snapshot is beyond the log or contradicts it, the
-// node ended while it installed that snapshot: the log then continues after it.
+// readStartState reads the entries after the catalog's position.
 func readStartState(w *wal.Log, committed uint64, m *messages.CatalogLoaded, t logconf.Takeover) *startState {
-	b := &startState{loaded: m, conf: &raftpb.ConfState{}}
-	if err := proto.Unmarshal(m.ConfState, b.conf); err != nil {
-		b.err = model.Errorf(model.CodeCorrupt, "open log", "the snapshot's voters cannot be read: %w", err)
+	b := &startState{loaded: m, base: max(committed, m.Applied, m.Snapshot)}
+	if b.err = b.decodeVoters(t); b.err != nil {
 		return b
 	}
-	b.conf = logconf.Start(b.conf, m.Snapshot, t)
-	if m.Snapshot != 0 {
-		b.newest = &raftpb.SnapshotMetadata{ConfState: b.conf, Index: &m.Snapshot, Term: &m.Term}
+	if m.Applied <= m.Snapshot {
+		// If the snapshot is beyond the log or contradicts it, the node ended while it installed that snapshot.
+		if b.err = resetAfter(w, m.Snapshot, m.Term); b.err != nil {
+			return b
+		}
 	}
-	if b.err = resetAfter(w, m.Snapshot, m.Term); b.err != nil {
+	if committed <= w.Last() && max(m.Applied, m.Snapshot)+1 >= w.First() {
+		if b.rebuild, b.err = needsRebuild(w, m); !b.rebuild && b.err == nil {
+			b.err = b.read(w, t)
+		}
 		return b
 	}
-	b.base = max(committed, m.Applied)
-	if last := w.Last(); b.base > last || m.Applied+1 < w.First() {
-		b.err = model.Errorf(model.CodeCorrupt, "open log",
-			"log/ holds entries %d to %d but the catalog is at %d and %d were committed: "+
-				"a piece of the log is missing. %s",
-			w.First(), last, m.Applied, committed, wal.DamagedHelp)
-		return b
-	}
-	b.read(w, t)
+	b.err = model.Errorf(model.CodeCorrupt, "open log",
+		"log/ holds entries %d to %d but the catalog is at %d and %d were committed: "+
+			"a piece of the log is missing. %s",
+		w.First(), w.Last(), m.Applied, committed, wal.DamagedHelp)
 	return b
+}
+
+// needsRebuild reports whether the log lacks the last entry that the catalog's index has applied.
+func needsRebuild(w *wal.Log, m *messages.CatalogLoaded) (bool, error) {
+	if atSnapshot(m) {
+		return false, nil
+	}
+	if m.Applied+1 < w.First() || m.Applied > w.Last() {
+		return true, nil
+	}
+	term, err := w.Term(m.Applied)
+	return err == nil && term != m.AppliedTerm, err
+}
+
+// decodeVoters decodes the voters of the snapshot and those at the catalog's position.
+func (b *startState) decodeVoters(t logconf.Takeover) error {
+	m, inSnapshot, applied := b.loaded, &raftpb.ConfState{}, &raftpb.ConfState{}
+	err := errors.Join(proto.Unmarshal(m.ConfState, inSnapshot), proto.Unmarshal(m.AppliedConfState, applied))
+	if err != nil {
+		return model.Errorf(model.CodeCorrupt, "open log", "the catalog's voters cannot be read: %w", err)
+	}
+	inSnapshot, b.conf = logconf.Start(inSnapshot, m.Snapshot, t), logconf.Start(applied, m.Applied, t)
+	if m.Snapshot != 0 {
+		b.newest = &raftpb.SnapshotMetadata{ConfState: inSnapshot, Index: &m.Snapshot, Term: &m.Term}
+	}
+	if !proto.Equal(inSnapshot, b.conf) {
+		b.confIndex = m.Applied // they changed in entries that are not read
+	}
+	return nil
 }
 
 // resetAfter makes the log begin after the snapshot if it does not have the snapshot's last entry.
@@ -126,42 +191,44 @@ func resetAfter(w *wal.Log, snapshot, term uint64) error {
 	return w.Reset(snapshot, term)
 }
 
-// read computes the voters at base, and reads the entries that Raft needs in memory: all after the snapshot if there
-// are other members, else only those that are not committed.
-func (b *startState) read(w *wal.Log, t logconf.Takeover) {
-	b.before = max(b.loaded.Snapshot, w.First()-1)
-	for lo := b.before + 1; lo <= w.Last(); {
+// read computes the voters at base, and keeps the entries after base. It reads the log in bounded pieces.
+func (b *startState) read(w *wal.Log, t logconf.Takeover) (err error) {
+	for lo := b.loaded.Applied + 1; lo <= w.Last(); {
 		part, err := w.Entries(lo, w.Last()+1, deliverChunkBytes)
-		if err == nil && len(part) == 0 {
-			err = model.Errorf(model.CodeCorrupt, "open log", "entry %d is missing from log/", lo)
+		if err != nil {
+			return err
 		}
 		for i := range part {
-			e := &part[i]
-			if err == nil && e.Index <= b.base && raftpb.EntryType(e.Kind) != raftpb.EntryType_EntryNormal {
+			switch e, kind := &part[i], raftpb.EntryType(part[i].Kind); {
+			case e.Index > b.base:
+				b.entries = append(b.entries, toRaft(e))
+			case kind != raftpb.EntryType_EntryNormal:
 				b.confIndex = e.Index
+				if b.conf, err = logconf.Fold(b.conf, e.Index, kind, e.Data, t); err != nil {
+					return err
+				}
 			}
-			if err == nil && e.Index <= b.base {
-				b.conf, err = logconf.Fold(b.conf, e.Index, raftpb.EntryType(e.Kind), e.Data, t)
-			}
-			b.entries = append(b.entries, toRaft(e))
-		}
-		if err != nil {
-			b.err = err
-			return
 		}
 		lo += uint64(len(part))
 	}
-	if len(b.conf.Voters)+len(b.conf.Learners) <= 1 {
-		drop := min(b.base-b.before, uint64(len(b.entries)))
-		b.before, b.entries = b.before+drop, b.entries[drop:]
-	}
-	b.term, b.err = w.Term(b.before)
+	b.term, err = w.Term(b.base)
+	return err
 }
 
 // onStartState creates the RawNode. Raft is told that all entries up to the recovered commit index are applied. The
 // catalog gets them from the write-ahead log in bounded pieces, not through Raft's memory.
 func (l *Log) onStartState(ctx *runtime.Context, b *startState) {
-	l.starting = false
+	newest := l.starting
+	l.starting = nil
+	switch {
+	case b.err != nil:
+	case !proto.Equal(newest, b.loaded): // the catalog was restarted meanwhile
+		l.onCatalogLoaded(ctx, newest)
+		return
+	case b.rebuild:
+		l.rebuildIndex(ctx, notInLog(b.loaded))
+		return
+	}
 	if b.err == nil {
 		b.err = l.startNode(ctx, b)
 	}
@@ -173,14 +240,12 @@ func (l *Log) onStartState(ctx *runtime.Context, b *startState) {
 }
 
 func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
-	l.attached, l.applied, l.delivered = true, b.loaded.Applied, b.loaded.Applied
+	l.attach(b.loaded)
 	l.conf, l.committed, l.previous = b.conf, b.base, b.loaded.Snapshot
 	l.storage.newest, l.storage.confIndex = b.newest, b.confIndex
-	for _, e := range b.entries {
-		l.bytesSinceSnap += int64(len(e.Data))
-	}
-	if b.before > 0 {
-		snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: b.conf, Index: &b.before, Term: &b.term}}
+	l.bytesSinceSnap = l.wal.BytesAfter(b.loaded.Snapshot)
+	if b.base > 0 {
+		snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: b.conf, Index: &b.base, Term: &b.term}}
 		if err := l.storage.ApplySnapshot(snap); err != nil {
 			return err
 		}
@@ -194,7 +259,7 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	l.node, err = raft.NewRawNode(&raft.Config{
 		ID: l.cfg.RaftID, ElectionTick: l.cfg.ElectionTicks, HeartbeatTick: l.cfg.HeartbeatTicks,
 		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes,
-		MaxCommittedSizePerReady:  deliverChunkBytes,
+		MaxCommittedSizePerReady:  maxUncommittedBytes, // more than one Ready appends, so that storage.trim keeps up
 		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight, CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger{ctx.Log()},
 	})

@@ -22,11 +22,13 @@ type peers struct {
 	nodes    map[uint64]model.NodeID
 	lastSeen map[uint64]time.Time // when each was heard last
 	sent     map[uint64]time.Time // when each was sent a snapshot that it has not confirmed
+	fetching map[uint64]uint64    // index of the snapshot that each is fetching, or has installed
 }
 
 func newPeers() peers {
 	return peers{
 		nodes: make(map[uint64]model.NodeID), lastSeen: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
+		fetching: make(map[uint64]uint64),
 	}
 }
 
@@ -64,7 +66,7 @@ func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
 			continue
 		}
 		if m.GetType() == raftpb.MessageType_MsgSnap {
-			l.peers.sent[to] = ctx.Now()
+			l.noteSnapshotSent(ctx, to, m.GetSnapshot().GetMetadata().GetIndex())
 		}
 		data, err := proto.Marshal(m)
 		if err != nil {

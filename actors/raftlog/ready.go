@@ -7,7 +7,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
-	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"
 	"tiercel/store/wal"
@@ -59,14 +58,10 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 			})
 		}
 	}
-	// Reads and appends take turns, so that neither starves the other.
-	if l.readNext {
-		l.deliverFromDisk(ctx)
-		l.persist(ctx)
-	} else {
-		l.persist(ctx)
-		l.deliverFromDisk(ctx)
-	}
+	l.persist(ctx)
+	l.updateWindow()
+	l.deliverFromDisk(ctx)
+	l.prefetch(ctx)
 	l.maybeSnapshot(ctx)
 }
 
@@ -143,7 +138,7 @@ func holds(w *wal.Log, snapshot *raftpb.SnapshotMetadata) bool {
 }
 
 func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
-	l.diskBusy, l.readNext = false, true
+	l.diskBusy = false
 	if m.err != nil {
 		if model.CodeOf(m.err) != model.CodeClusterFull {
 			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "write log",
@@ -195,43 +190,13 @@ func (l *Log) advance(ctx *runtime.Context) {
 	l.ready = nil
 	l.deliverReady(ctx, rd.CommittedEntries)
 	l.node.Advance(rd)
+	l.storage.trim(l.cfg.MemoryBytes, l.node.BasicStatus().Applied)
 }
 
 func (l *Log) sendReady(ctx *runtime.Context) {
 	if !l.ready.sent {
 		l.ready.sent = true
 		l.send(ctx, l.ready.Messages)
-	}
-}
-
-// deliverReady sends committed entries to the catalog from memory. If earlier ones are missing there, deliverFromDisk
-// delivers them all.
-func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
-	if len(entries) == 0 {
-		return
-	}
-	direct := l.attached && l.delivered == l.committed
-	out := &messages.ApplyEntries{Term: l.term, Entries: make([]*messages.LogEntry, 0, len(entries))}
-	for _, e := range entries {
-		index := e.GetIndex()
-		if index <= l.committed {
-			continue
-		}
-		l.committed = index
-		l.changeVoters(ctx, e)
-		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
-			l.ownTermIndex = index
-		}
-		decoded := l.encoded.take(e.Data)
-		if direct && index == l.delivered+1 {
-			l.delivered = index
-			out.Entries = append(out.Entries, &messages.LogEntry{
-				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()), Decoded: decoded,
-			})
-		}
-	}
-	if len(out.Entries) > 0 {
-		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), out)
 	}
 }
 
@@ -254,47 +219,4 @@ func (l *Log) changeVoters(ctx *runtime.Context, e *raftpb.Entry) {
 	l.storage.confIndex = e.GetIndex()
 	ctx.Log().Info("the voters changed", "voters", l.conf.Voters, "outgoing", l.conf.VotersOutgoing,
 		"learners", l.conf.Learners)
-}
-
-// entriesRead has entries that were read from disk for the catalog.
-type entriesRead struct {
-	from    uint64
-	entries []wal.Entry
-	err     error
-}
-
-// deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
-// bounded pieces.
-func (l *Log) deliverFromDisk(ctx *runtime.Context) {
-	if !l.attached || l.diskBusy || l.node == nil || l.delivered >= l.committed ||
-		l.delivered >= l.applied+deliverWindow || l.install != nil {
-		return
-	}
-	w, from, to := l.wal, l.delivered+1, l.committed+1
-	l.diskBusy = true
-	ctx.Offload(func() any {
-		entries, err := w.Entries(from, min(to, w.Last()+1), deliverChunkBytes)
-		return &entriesRead{from: from, entries: entries, err: err}
-	})
-}
-
-func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
-	l.diskBusy, l.readNext = false, false
-	if m.err != nil && m.from == l.delivered+1 && l.install == nil {
-		ctx.Runtime().Halt(m.err)
-		return
-	}
-	if m.from == l.delivered+1 && l.attached { // else the catalog restarted meanwhile
-		out := &messages.ApplyEntries{Term: l.term, Entries: toMessages(m.entries)}
-		l.delivered += uint64(len(m.entries))
-		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), out)
-	}
-	l.advanceAll(ctx)
-}
-
-func toMessages(entries []wal.Entry) (out []*messages.LogEntry) {
-	for _, e := range entries {
-		out = append(out, &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
-	}
-	return out
 }

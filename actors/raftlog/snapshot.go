@@ -67,7 +67,7 @@ func (l *Log) onSnapshotTaken(ctx *runtime.Context, m *messages.SnapshotTaken) {
 		return
 	}
 	l.snapshotRows = m.Rows
-	below := l.previous
+	below := l.retainForFollowers(ctx, l.previous)
 	l.previous = m.Index
 	if m.Index > l.storage.newest.GetIndex() {
 		l.storage.newest = &raftpb.SnapshotMetadata{ConfState: conf, Index: &m.Index, Term: &m.Term}
@@ -146,6 +146,7 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 
 func (l *Log) onSnapshotRefused(m *messages.SnapshotRefused) {
 	if l.node != nil {
+		delete(l.peers.fetching, m.From)
 		l.reportSnapshot(m.From, raft.SnapshotFailure)
 	}
 }

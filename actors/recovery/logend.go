@@ -98,7 +98,7 @@ func (b *base) applyLog(fs vfs.FS, upTo uint64, before func(*messages.LogEntry))
 // eachEntry calls each for the entries from..to in the log of a stopped node, as far as they exist. It returns the
 // bounds and the state of that log.
 func eachEntry(fs vfs.FS, readOnly bool, from, to uint64, each func(*messages.LogEntry) error) (*wal.Recovery, error) {
-	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: readOnly})
+	w, rec, err := wal.Open(fs, wal.Options{ReadOnly: readOnly, Verify: true})
 	if err != nil {
 		return nil, err
 	}

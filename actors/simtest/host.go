@@ -95,6 +95,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt := actors.DefaultOptions()
 	opt.SnapshotEveryBytes = 4 << 10 // many snapshots and truncations in a short run
 	opt.SnapshotChunkBytes = 200     // and writes between any two pieces of one
+	opt.LogMemoryBytes = 2 << 10     // a follower that is a few entries behind is served from disk
 	opt.MaxVolumeBytes = 64 << 10
 	opt.ReserveBytes = 0
 	opt.HashEvery = 10

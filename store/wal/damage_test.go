@@ -3,6 +3,7 @@ package wal
 import (
 	"fmt"
 	"path"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -72,9 +73,17 @@ func TestWAL_ADamagedTailIsDroppedButNotDamageThatWasDurable(t *testing.T) {
 			fsys, w := build(t)
 			says := spoil(t, fsys, w)
 			before := fsys.Mutations()
-			_, _, err := Open(fsys, Options{})
+			_, _, err := Open(fsys, Options{Verify: true})
 			storetest.AssertCode(t, model.CodeCorrupt, err, says...)
 			assert.Equal(t, before+2, fsys.Mutations(), "nothing was changed, only two directories were looked after")
+
+			w, _, err = Open(fsys, Options{})
+			if strings.Contains(name, "older segment") {
+				require.NoError(t, err, "older segments are not read")
+				assertLog(t, w, logged(w.active().first, 100, 1))
+				_, err = w.Entries(1, 101, 0)
+			}
+			storetest.AssertCode(t, model.CodeCorrupt, err, says...)
 		})
 	}
 }
@@ -257,8 +266,8 @@ func TestWAL_ALargeAppendMayBeTornInAnyOfItsFrames(t *testing.T) {
 			require.NoError(t, err)
 			mustLog(t, w, &HardState{Term: 1, Commit: 5}, logged(1, 5, 1))
 			require.NoError(t, w.Append(&HardState{Term: 2, Commit: 8}, entries, false))
-			require.Len(t, w.index.frames, 1+frames)
-			storetest.FlipBit(t, fsys, w.active().path(), w.index.frames[1+torn].offset+frameHeader+100)
+			require.Len(t, w.index.spans, 1+frames)
+			storetest.FlipBit(t, fsys, w.active().path(), w.index.spans[1+torn].offset+frameHeader+100)
 
 			w, rec, err := Open(fsys, Options{})
 			require.NoError(t, err)

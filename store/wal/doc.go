@@ -5,9 +5,9 @@
 //   - Entries acknowledged by Append with sync survive a power loss. A restart finds a prefix of the unacknowledged
 //     entries, possibly empty, and never a hole.
 //   - A damaged end is dropped if nothing shows that it was durable. Any other damage is an error
-//     that names file and offset, and nothing is changed.
+//     that names file and offset, and nothing is changed. In an older segment, the read that meets it reports it.
 //   - After a failed sync the log refuses all writes until it is opened again, because the state of the disk is
 //     unknown.
 //
-// Read log.go first (Log and Append), then frame.go (the bytes) and recover.go (Open).
+// Read log.go first (Log and Append), then frame.go (the bytes), recover.go (Open) and unread.go (older segments).
 package wal

@@ -1,37 +1,42 @@
 package wal
 
 import (
+	"math"
 	"slices"
 	"sort"
 
 	"tiercel/cluster/model"
 )
 
-// logIndex knows in memory where each entry of the log lies: one reference per
-// frame, one run per term, and the most recent entries themselves.
+// logIndex locates the entries of the log in memory: one reference per span of frames, one run per term, and the most
+// recent entries themselves. The spans take about 1/5,000 of the log's size.
 type logIndex struct {
+	spanBytes      int64  // size up to which adjacent frames share a span
 	base, baseTerm uint64 // the entry before the first
 	last           uint64
-	frames         []frameRef // by index, without gaps or overlaps
-	runs           []termRun  // by index
-	recent         []Entry    // the last ones, without gaps
+	spans          []span    // by index, without gaps or overlaps
+	runs           []termRun // by index
+	recent         []Entry   // the last ones, without gaps
 	recentBytes    int
 }
 
-// frameRef locates one frame. Only its entries from first to last are still part of the log.
-type frameRef struct {
-	first, last uint64
-	segment     *segment
-	offset      int64
-	bytes       int
+// span locates adjacent frames of one segment. Only their entries from first to last are still part of the log.
+type span struct {
+	first, last   uint64
+	segment       *segment
+	offset, bytes int64
+	unread        bool // it stands for a whole segment, of which only the header was read
 }
 
 // termRun says that entries from first on, up to the next run, have a term.
 type termRun struct{ first, term uint64 }
 
+// unknownTerm marks the run of an unread segment in which the term changes.
+const unknownTerm = math.MaxUint64
+
 // reset empties the index; the log continues after base.
 func (x *logIndex) reset(base, baseTerm uint64) {
-	*x = logIndex{base: base, baseTerm: baseTerm, last: base}
+	*x = logIndex{spanBytes: x.spanBytes, base: base, baseTerm: baseTerm, last: base}
 }
 
 // cutFrom forgets the entries from index on.
@@ -39,11 +44,11 @@ func (x *logIndex) cutFrom(index uint64) {
 	if index > x.last {
 		return
 	}
-	n := sort.Search(len(x.frames), func(i int) bool { return x.frames[i].first >= index })
-	clear(x.frames[n:])
-	x.frames = x.frames[:n]
-	if n > 0 && x.frames[n-1].last >= index {
-		x.frames[n-1].last = index - 1
+	n := sort.Search(len(x.spans), func(i int) bool { return x.spans[i].first >= index })
+	clear(x.spans[n:])
+	x.spans = x.spans[:n]
+	if n > 0 && x.spans[n-1].last >= index {
+		x.spans[n-1].last = index - 1
 	}
 	for len(x.runs) > 0 && x.runs[len(x.runs)-1].first >= index {
 		x.runs = x.runs[:len(x.runs)-1]
@@ -57,14 +62,30 @@ func (x *logIndex) cutFrom(index uint64) {
 }
 
 // add appends frames and their entries, which follow the last.
-func (x *logIndex) add(frames []frameRef, entries []Entry) {
-	x.frames = append(x.frames, frames...)
-	for i := range entries {
-		if e := &entries[i]; len(x.runs) == 0 || x.runs[len(x.runs)-1].term != e.Term {
-			x.runs = append(x.runs, termRun{e.Index, e.Term})
+func (x *logIndex) add(frames []span, entries []Entry) {
+	for _, f := range frames {
+		if n := len(x.spans) - 1; n >= 0 && x.spans[n].segment == f.segment &&
+			f.offset+f.bytes-x.spans[n].offset <= x.spanBytes {
+			x.spans[n].last, x.spans[n].bytes = f.last, f.offset+f.bytes-x.spans[n].offset
+		} else {
+			x.spans = append(x.spans, f)
 		}
 	}
+	for i := range entries {
+		x.addRun(entries[i].Index, entries[i].Term)
+	}
 	x.last = entries[len(entries)-1].Index
+}
+
+func (x *logIndex) addRun(first, term uint64) {
+	if len(x.runs) == 0 || x.runs[len(x.runs)-1].term != term {
+		x.runs = append(x.runs, termRun{first, term})
+	}
+}
+
+// spanOf returns the position of the span with an entry, or len(x.spans) if the entry is beyond the last.
+func (x *logIndex) spanOf(index uint64) int {
+	return sort.Search(len(x.spans), func(i int) bool { return x.spans[i].last >= index })
 }
 
 // remember keeps recent entries up to limit bytes of data.
@@ -86,6 +107,7 @@ func (x *logIndex) remember(entries []Entry, limit int) {
 	x.recent = x.recent[drop:]
 }
 
+// term returns the term of an entry, or unknownTerm.
 func (x *logIndex) term(index uint64) (uint64, error) {
 	switch {
 	case index == x.base:
@@ -103,19 +125,19 @@ func (x *logIndex) term(index uint64) (uint64, error) {
 // it has none.
 func (x *logIndex) droppable(s *segment, index uint64) (through uint64, ok bool) {
 	through = x.base
-	for i := range x.frames {
-		if x.frames[i].segment != s {
+	for i := range x.spans {
+		if x.spans[i].segment != s {
 			break
 		}
-		through = x.frames[i].last
+		through = x.spans[i].last
 	}
 	return through, through < index
 }
 
 // dropThrough forgets the entries up to index, which has a known term.
 func (x *logIndex) dropThrough(index, term uint64) {
-	n := sort.Search(len(x.frames), func(i int) bool { return x.frames[i].first > index })
-	x.frames = slices.Clone(x.frames[n:])
+	n := sort.Search(len(x.spans), func(i int) bool { return x.spans[i].first > index })
+	x.spans = slices.Clone(x.spans[n:])
 	r := sort.Search(len(x.runs), func(i int) bool { return x.runs[i].first > index })
 	if r > 0 && index < x.last {
 		r-- // this run reaches beyond index, unless the next begins right after it

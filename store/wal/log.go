@@ -26,6 +26,8 @@ type Options struct {
 	CacheBytes   int   // data of recent entries kept in memory (16 MiB)
 	// ReadOnly opens the log without any change on disk, including repairs. A missing log is empty, and Append fails.
 	ReadOnly bool
+	// Verify makes Open read and check every segment, not only the newest.
+	Verify bool
 }
 
 // Log is the write-ahead log: the replicated log's entries and hard state, in
@@ -39,11 +41,13 @@ type Log struct {
 
 	work     sync.Mutex // serializes changes to files
 	buf      []byte
-	pending  []frameRef // of the append in progress
-	kept     int        // round-robin position of keepOneMore
+	pending  []span // of the append in progress
+	kept     int    // round-robin position of keepOneMore
 	poisoned error
 
-	mu       sync.RWMutex // guards what follows
+	scanning sync.Mutex // one unread segment is indexed at a time
+
+	mu       sync.RWMutex // guards what follows; never held during I/O
 	segments []*segment   // oldest first; the last takes appends
 	index    logIndex
 	state    HardState
@@ -144,7 +148,7 @@ func (w *Log) rotateFor(entries []Entry) error {
 	if err := w.finishActive(); err != nil {
 		return err
 	}
-	prevTerm, err := w.index.term(first - 1)
+	prevTerm, err := w.Term(first - 1)
 	if err != nil {
 		return err
 	}
@@ -173,9 +177,9 @@ func (w *Log) write(state *HardState, entries []Entry) error {
 		var n int
 		buf, n = appendFrame(buf, state, rest, uint64(a.durable))
 		if n > 0 {
-			w.pending = append(w.pending, frameRef{
+			w.pending = append(w.pending, span{
 				first: rest[0].Index, last: rest[n-1].Index, segment: a, offset: a.size + int64(start),
-				bytes: len(buf) - start,
+				bytes: int64(len(buf) - start),
 			})
 		}
 		if rest = rest[n:]; len(rest) == 0 {
@@ -249,13 +253,6 @@ func (w *Log) Last() uint64 {
 	return w.index.last
 }
 
-// Term is the term of an entry, or of First()-1.
-func (w *Log) Term(index uint64) (uint64, error) {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	return w.index.term(index)
-}
-
 // Close makes what was appended durable, unless the log is poisoned, and frees
 // the files.
 func (w *Log) Close() error {
@@ -269,8 +266,6 @@ func (w *Log) Close() error {
 		}
 		w.poisoned = errClosed
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
 	for _, s := range w.segments {
 		errs = append(errs, s.file.Close())
 	}

@@ -169,9 +169,9 @@ func TestWAL_ALargeAppendIsCutIntoFramesWithTheStateLast(t *testing.T) {
 		entries = append(entries, Entry{Index: i, Term: 1, Data: storetest.Body(int(i), 3<<20)})
 	}
 	mustLog(t, w, &HardState{Term: 1, Commit: 5}, entries)
-	frames := len(w.index.frames)
+	frames := len(w.index.spans)
 	assert.Greater(t, frames, 1)
-	cut := w.active().size - w.index.frames[frames-1].offset
+	cut := w.active().size - w.index.spans[frames-1].offset
 	storetest.CutFile(t, fsys, w.active().path(), cut-10)
 	w, rec, err := Open(fsys, Options{})
 	require.NoError(t, err)

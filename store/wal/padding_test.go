@@ -33,7 +33,7 @@ func TestPadding_KeepsTheFileSizeStillAndIsNoDamage(t *testing.T) {
 
 	f, err := fsys.Open(w.active().path())
 	require.NoError(t, err)
-	last := w.index.frames[len(w.index.frames)-1]
+	last := w.index.spans[len(w.index.spans)-1]
 	_, err = f.WriteAt(make([]byte, last.bytes), last.offset)
 	require.NoError(t, err)
 	_, rec, err = Open(fsys, Options{ReadOnly: true})

@@ -1,9 +1,8 @@
 package wal
 
 import (
-	"sort"
+	"slices"
 
-	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
 	"tiercel/store/vfs"
 )
@@ -15,31 +14,64 @@ import (
 // not_found wraps ErrCompacted or ErrUnavailable; corrupt names the file
 // and the offset.
 func (w *Log) Entries(lo, hi uint64, maxBytes int) ([]Entry, error) {
-	w.mu.RLock()
-	defer w.mu.RUnlock()
-	x := &w.index
-	switch {
-	case lo <= x.base:
-		return nil, notInLog(lo, ErrCompacted)
-	case hi > x.last+1:
-		return nil, notInLog(hi-1, ErrUnavailable)
-	}
 	c := collector{maxBytes: maxBytes, hi: hi}
-	for at := lo; at < hi && !c.full; {
-		if n := len(x.recent); n > 0 && at >= x.recent[0].Index {
-			c.take(x.recent[at-x.recent[0].Index:])
-			break
-		}
-		i := sort.Search(len(x.frames), func(i int) bool { return x.frames[i].last >= at })
-		ref := &x.frames[i]
-		entries, err := ref.read()
+	for {
+		at := lo + uint64(len(c.out))
+		s, file, err := w.collectRecent(&c, at)
 		if err != nil {
 			return nil, err
 		}
-		c.take(entries[at-ref.first:])
-		at = ref.last + 1
+		if file == nil {
+			return c.out, nil
+		}
+		var entries []Entry
+		if s.unread {
+			err = w.indexSegment(at)
+		} else if entries, err = s.read(file); err == nil {
+			c.take(entries[at-s.first:])
+		} else if w.closedSince(s.segment, file) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
-	return c.out, nil
+}
+
+// collectRecent completes c from memory, and then returns no file. Otherwise it returns where the entry at is on disk.
+func (w *Log) collectRecent(c *collector, at uint64) (span, vfs.File, error) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	switch x := &w.index; {
+	case at <= x.base:
+		return span{}, nil, notInLog(at, ErrCompacted)
+	case c.hi > x.last+1:
+		return span{}, nil, notInLog(c.hi-1, ErrUnavailable)
+	case at >= c.hi || c.full:
+	case len(x.recent) > 0 && at >= x.recent[0].Index:
+		c.take(x.recent[at-x.recent[0].Index:])
+	default:
+		s := x.spans[x.spanOf(at)]
+		return s, s.segment.file, nil
+	}
+	return span{}, nil, nil
+}
+
+// closedSince reports whether the log has dropped a segment, or replaced its file, while a reader used that file.
+func (w *Log) closedSince(s *segment, file vfs.File) bool {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	return s.file != file || !slices.Contains(w.segments, s)
+}
+
+// BytesAfter estimates how many bytes the entries after index take on disk. It does not read the disk.
+func (w *Log) BytesAfter(index uint64) (bytes int64) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for _, s := range w.index.spans[w.index.spanOf(index+1):] {
+		bytes += s.bytes * int64(s.last-max(index, s.first-1)) / int64(s.last-s.first+1)
+	}
+	return bytes
 }
 
 // collector gathers entries up to a bound of index and bytes.
@@ -64,22 +96,33 @@ func (c *collector) take(entries []Entry) {
 	}
 }
 
-// read returns the entries of the frame that are still part of the log.
-func (r *frameRef) read() ([]Entry, error) {
-	const op = "read log"
-	p := make([]byte, r.bytes)
-	if err := vfs.ReadFull(r.segment.file, p, r.offset); err != nil {
-		return nil, files.Unavailable(err, op, "%s cannot be read at byte %d", r.segment.path(), r.offset)
+// read returns the entries of the span that are still part of the log.
+func (s *span) read(file vfs.File) ([]Entry, error) {
+	p := make([]byte, s.bytes)
+	if err := vfs.ReadFull(file, p, s.offset); err != nil {
+		return nil, files.Unavailable(err, "read log", "%s cannot be read at byte %d", s.segment.path(), s.offset)
 	}
-	f, err := decodeFrame(p)
-	if err == nil &&
-		(len(f.entries) == 0 || f.entries[0].Index != r.first || f.entries[len(f.entries)-1].Index < r.last) {
-		err = errFrameForm
+	var entries []Entry
+	for at := 0; at < len(p); {
+		var f frame
+		n, err := frameLength(p[at:])
+		if err == nil {
+			f, err = decodeFrame(p[at:min(at+n, len(p))])
+		}
+		if err == nil && len(f.entries) > 0 {
+			if first := f.entries[0].Index; first < s.first || first > s.first+uint64(len(entries)) {
+				err = errFrameForm
+			} else {
+				entries = append(entries[:first-s.first], f.entries...) // a frame may replace earlier entries
+			}
+		}
+		if err != nil {
+			return nil, damaged(s.segment.path(), s.offset+int64(at), err)
+		}
+		at += n
 	}
-	if err != nil {
-		return nil, model.Errorf(model.CodeCorrupt, op,
-			"%s is damaged at byte %d: %w. "+DamagedHelp,
-			r.segment.path(), r.offset, err)
+	if uint64(len(entries)) <= s.last-s.first {
+		return nil, damaged(s.segment.path(), s.offset, errFrameForm)
 	}
-	return f.entries[:r.last-r.first+1], nil
+	return entries[:s.last-s.first+1], nil
 }

@@ -13,6 +13,9 @@ import (
 	"tiercel/store/vfs"
 )
 
+// maxSpanBytes is the most that is read to find one small entry.
+const maxSpanBytes = 256 << 10
+
 // Recovery is what Open found.
 type Recovery struct {
 	State       HardState
@@ -22,6 +25,9 @@ type Recovery struct {
 }
 
 // Open reads the log, or begins an empty one at index 1.
+//
+// It reads the newest segment and the headers of the others, so its time does not depend on the length of the log.
+// Unless Options.Verify is set, damage inside an older segment is reported by the first read that needs the segment.
 //
 // A damaged tail of the newest segment is an append that was never acknowledged and is dropped. Open returns corrupt,
 // with file and offset, for a hole between segments and for damage to bytes that were provably durable: they are in an
@@ -45,7 +51,7 @@ func Open(fsys vfs.FS, opt Options) (*Log, *Recovery, error) {
 			return nil, nil, files.Unavailable(err, op, "%s/ cannot be made", dir)
 		}
 	}
-	r := recoverer{w: &Log{fs: fsys, opt: opt}}
+	r := recoverer{w: &Log{fs: fsys, opt: opt, index: logIndex{spanBytes: min(opt.SegmentBytes/4, maxSpanBytes)}}}
 	err := r.run()
 	if err != nil {
 		for _, s := range r.open {
@@ -72,7 +78,15 @@ func (r *recoverer) run() error {
 	}
 	void, live := splitSuperseded(r.open)
 	for i, s := range live {
-		if err := r.readSegment(s, i == 0, i == len(live)-1); err != nil {
+		err := r.beginSegment(s, i == 0)
+		switch newest := i == len(live)-1; {
+		case err != nil:
+		case newest || r.w.opt.Verify || !live[i+1].follows(s):
+			err = r.readSegment(s, newest)
+		default:
+			r.w.index.addUnread(s, live[i+1])
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -139,7 +153,7 @@ func (r *recoverer) openSegments() error {
 }
 
 func damaged(name string, offset int64, err error) error {
-	return model.Errorf(model.CodeCorrupt, "open log",
+	return model.Errorf(model.CodeCorrupt, "read log",
 		"%s is damaged at byte %d, and entries there were durable: %w. "+DamagedHelp, name, offset, err)
 }
 
@@ -161,8 +175,8 @@ func splitSuperseded(segments []*segment) (void, live []*segment) {
 	return void, live
 }
 
-// readSegment adds a segment's entries to the index.
-func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
+// beginSegment checks that a segment continues the log, and applies its header.
+func (r *recoverer) beginSegment(s *segment, oldest bool) error {
 	w := r.w
 	if oldest || s.first <= w.index.base {
 		w.index.reset(s.first-1, s.prevTerm)
@@ -173,14 +187,22 @@ func (r *recoverer) readSegment(s *segment, oldest, newest bool) error {
 			"there is a hole in log/: entries %d to %d are missing before %s; restore the missing segment",
 			w.index.last+1, s.first-1, s.path())
 	}
-	if prevTerm != s.prevTerm {
+	if prevTerm != s.prevTerm && prevTerm != unknownTerm {
 		return damaged(s.path(), 0,
 			fmt.Errorf("it follows term %d but the log before it ends with term %d", s.prevTerm, prevTerm))
 	}
 	w.index.cutFrom(s.first)
+	if prevTerm == unknownTerm {
+		w.index.setLastTerm(s.prevTerm)
+	}
 	if s.hasState {
 		w.state, w.hasState = s.state, true
 	}
+	return nil
+}
+
+// readSegment adds a segment's entries to the index.
+func (r *recoverer) readSegment(s *segment, newest bool) error {
 	end, err := r.readFrames(s, newest)
 	if err != nil {
 		return err
@@ -228,7 +250,8 @@ func (r *recoverer) addFrame(s *segment, f *frame, off int64, bytes int) error {
 			return damaged(s.path(), off, fmt.Errorf("entry %d does not follow entry %d", first, x.last))
 		}
 		x.cutFrom(first)
-		x.add([]frameRef{{first: first, last: first + uint64(n) - 1, segment: s, offset: off, bytes: bytes}}, f.entries)
+		last := first + uint64(n) - 1
+		x.add([]span{{first: first, last: last, segment: s, offset: off, bytes: int64(bytes)}}, f.entries)
 	}
 	if f.hasState {
 		r.w.state, r.w.hasState = f.state, true
@@ -263,9 +286,9 @@ func (r *recoverer) renew() error {
 		return err
 	}
 	w.segments[len(w.segments)-1] = s
-	for i := range w.index.frames {
-		if w.index.frames[i].segment == old {
-			w.index.frames[i].segment = s
+	for i := range w.index.spans {
+		if w.index.spans[i].segment == old {
+			w.index.spans[i].segment = s
 		}
 	}
 	r.open = append(r.open, s)

@@ -62,9 +62,10 @@ func (w *Log) keep(s *segment) error {
 		return err
 	}
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	_ = s.file.Close() // nothing in it is needed any more
+	old := s.file
 	s.file = f
+	w.mu.Unlock()
+	_ = old.Close() // nothing in it is needed any more
 	return nil
 }
 
@@ -106,35 +107,40 @@ func removeSegment(fsys vfs.FS, name string) error {
 // TruncateBefore durably deletes the segments whose entries are all below index, except the active one. Entries below
 // index that share a segment with others stay readable. It may be called concurrently with Append.
 func (w *Log) TruncateBefore(index uint64) error {
+	for {
+		if dropped, err := w.dropOldest(index); err != nil || !dropped {
+			return err
+		}
+	}
+}
+
+// dropOldest deletes the oldest segment if its entries are all below index. Appends can run between two calls.
+func (w *Log) dropOldest(index uint64) (dropped bool, err error) {
 	const op = "truncate log"
 	w.work.Lock()
 	defer w.work.Unlock()
-	if err := w.usable(op); err != nil {
-		return err
+	if err := w.usable(op); err != nil || len(w.segments) == 1 {
+		return false, err
 	}
-	for len(w.segments) > 1 {
-		s := w.segments[0]
-		through, ok := w.index.droppable(s, index)
-		if !ok {
-			return nil
-		}
-		term, err := w.index.term(through)
-		if err != nil {
-			return err
-		}
-		if err := removeSegment(w.fs, s.path()); err != nil {
-			return err
-		}
-		w.mu.Lock()
-		w.index.dropThrough(through, term)
-		w.segments = w.segments[1:]
-		err = s.file.Close()
-		w.mu.Unlock()
-		if err != nil {
-			return files.Unavailable(err, op, "%s cannot be closed", s.path())
-		}
+	s := w.segments[0]
+	w.mu.RLock()
+	through, ok := w.index.droppable(s, index)
+	w.mu.RUnlock()
+	if !ok {
+		return false, nil
 	}
-	return nil
+	term, err := w.Term(through)
+	if err != nil {
+		return false, err
+	}
+	if err := removeSegment(w.fs, s.path()); err != nil {
+		return false, err
+	}
+	w.mu.Lock()
+	w.index.dropThrough(through, term)
+	w.segments = w.segments[1:]
+	w.mu.Unlock()
+	return true, files.Unavailable(s.file.Close(), op, "%s cannot be closed", s.path())
 }
 
 // Reset drops all entries, so that the log continues after a snapshot with the given index and term. The change is

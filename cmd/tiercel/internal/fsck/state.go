@@ -82,7 +82,7 @@ func (c *check) holdsLog(snapshots []uint64) (bool, error) {
 	if c.node.HeldLog || !c.node.Joined || len(snapshots) > 0 {
 		return true, nil
 	}
-	w, rec, err := wal.Open(c.fs, wal.Options{ReadOnly: true})
+	w, rec, err := wal.Open(c.fs, wal.Options{ReadOnly: true, Verify: true})
 	if err != nil {
 		c.damaged(KindLog, err)
 		return true, nil
@@ -128,7 +128,7 @@ func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 // replay applies the log entries after the snapshot. An error is reported as a log problem, and the check continues
 // with the state reached.
 func (c *check) replay(meta snapshot.Meta) {
-	w, rec, err := wal.Open(c.fs, wal.Options{})
+	w, rec, err := wal.Open(c.fs, wal.Options{Verify: true})
 	if err != nil {
 		c.damaged(KindLog, err)
 		return

@@ -1,0 +1,123 @@
+package raftlog
+
+import (
+	"errors"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"tiercel/actors/runtime"
+	"tiercel/messages"
+	"tiercel/store/wal"
+)
+
+// window limits the entries that the catalog has been sent and has not applied. The others wait in the write-ahead log.
+type window struct {
+	batches []batch // oldest first
+	bytes   int
+	// stalled is set from the moment the window is full until the catalog has been sent all committed entries.
+	// Meanwhile the leader refuses proposals.
+	stalled bool
+}
+
+// batch is one ApplyEntries.
+type batch struct {
+	last  uint64
+	bytes int
+}
+
+func (w *window) full() bool { return w.bytes >= deliverWindowBytes }
+
+// updateWindow releases the batches that the catalog has applied.
+func (l *Log) updateWindow() {
+	w := &l.window
+	for len(w.batches) > 0 && w.batches[0].last <= l.applied {
+		w.bytes -= w.batches[0].bytes
+		w.batches = w.batches[1:]
+	}
+	w.stalled = w.full() || w.stalled && l.delivered < l.committed
+}
+
+// deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full.
+func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
+	for len(entries) > 0 && !l.window.full() {
+		n, bytes := 0, 0
+		for ; n < len(entries) && bytes < deliverChunkBytes; n++ {
+			bytes += len(entries[n].Data) + entryMemoryBytes
+		}
+		l.delivered = entries[n-1].Index
+		l.window.batches = append(l.window.batches, batch{l.delivered, bytes})
+		l.window.bytes += bytes
+		ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
+			&messages.ApplyEntries{Term: l.term, Entries: entries[:n:n]})
+		entries = entries[n:]
+	}
+}
+
+// deliverReady sends committed entries to the catalog from memory. If earlier ones are missing there, deliverFromDisk
+// delivers them all.
+func (l *Log) deliverReady(ctx *runtime.Context, entries []*raftpb.Entry) {
+	direct := l.attached && l.delivered == l.committed
+	out := make([]*messages.LogEntry, 0, len(entries))
+	for _, e := range entries {
+		index := e.GetIndex()
+		if index <= l.committed {
+			continue
+		}
+		l.committed = index
+		l.changeVoters(ctx, e)
+		if l.leading && l.ownTermIndex == 0 && e.GetTerm() == l.term {
+			l.ownTermIndex = index
+		}
+		decoded := l.encoded.take(e.Data)
+		if direct && index == l.delivered+uint64(len(out))+1 {
+			out = append(out, &messages.LogEntry{
+				Index: index, Term: e.GetTerm(), Data: e.Data, Kind: uint32(e.GetType()), Decoded: decoded,
+			})
+		}
+	}
+	l.deliver(ctx, out)
+}
+
+// entriesRead has entries that were read from disk for the catalog.
+type entriesRead struct {
+	from    uint64
+	entries []wal.Entry
+	err     error
+}
+
+// deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
+// bounded pieces.
+func (l *Log) deliverFromDisk(ctx *runtime.Context) {
+	if !l.attached || l.reading || l.node == nil || l.delivered >= l.committed || l.window.full() || l.install != nil {
+		return
+	}
+	w, from, to := l.wal, l.delivered+1, min(l.committed, l.delivered+chunkEntries)+1
+	l.reading = true
+	ctx.Offload(func() any {
+		entries, err := w.Entries(from, min(to, w.Last()+1), deliverChunkBytes)
+		return &entriesRead{from: from, entries: entries, err: err}
+	})
+}
+
+func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
+	l.reading = false
+	switch {
+	case m.from != l.delivered+1 || !l.attached: // the catalog restarted meanwhile
+	case m.err == nil:
+		l.deliver(ctx, toMessages(m.entries))
+	case l.install != nil:
+	case errors.Is(m.err, wal.ErrCompacted) && l.previous >= m.from:
+		l.rebuildIndex(ctx, "the log no longer has the entries after those in the index")
+	default:
+		ctx.Runtime().Halt(m.err)
+		return
+	}
+	l.advanceAll(ctx)
+}
+
+func toMessages(entries []wal.Entry) (out []*messages.LogEntry) {
+	for _, e := range entries {
+		out = append(out, &messages.LogEntry{Index: e.Index, Term: e.Term, Kind: uint32(e.Kind), Data: e.Data})
+	}
+	return out
+}
