@@ -12,9 +12,9 @@ const (
 	maxGaps     = 256
 )
 
-// gaps remembers key ranges that have no rows but many tombstones, so that an iterator crosses each only once. Without
-// it, taking the first row of a queue, or listing a directory that was emptied, would cost as much as all deletions
-// that compaction has not removed yet.
+// gaps remembers key ranges that have no rows. An iterator then crosses the tombstones in such a range only once.
+// Otherwise taking the first row of a queue, or listing a directory that was emptied, would cost as much as all
+// deletions that compaction has not removed yet.
 type gaps struct {
 	sorted []gap // disjoint
 	clock  uint64
@@ -35,6 +35,8 @@ func (g *gaps) after(key string) int {
 // end returns the end of the gap that contains key, or key if there is none.
 func (g *gaps) end(key string) (to string, inGap bool) {
 	if i := g.after(key); i < len(g.sorted) && g.sorted[i].from <= key {
+		g.clock++
+		g.sorted[i].used = g.clock
 		return g.sorted[i].to, true
 	}
 	return key, false
@@ -61,7 +63,7 @@ func (g *gaps) fill(key string) {
 		return
 	}
 	old, next := g.sorted[i], key+"\x00"
-	var parts []gap
+	parts := make([]gap, 0, 2)
 	if !old.cut && old.from < key { // ascending keys would otherwise leave a gap between each two
 		parts = append(parts, gap{from: old.from, to: next[:len(key)], used: old.used})
 	}

@@ -26,7 +26,9 @@ type index struct {
 	small  kv.Stored     // the rows outside of Options.Tables
 	rows   int
 	state  func() []byte
-	gaps   gaps
+	gaps   gaps // with many tombstones
+	ahead  gaps // into which new rows may go
+	misses int  // of lookups on disk
 	walk   *walk
 	// last is the newest lookup on disk. A write needs the previous value, which its caller has usually just read.
 	last struct {
@@ -99,10 +101,32 @@ func (x *index) Get(key string) (string, bool) {
 		return x.small.Get(key)
 	}
 	if l := &x.last; !l.valid || l.key != key {
-		l.value, l.found = x.read(x.encode(key))
+		l.value, l.found = x.lookup(key)
 		l.key, l.valid = key, true
 	}
 	return x.last.value, x.last.found
+}
+
+// probeEvery is the number of failed lookups for each one after which lookup finds the next row.
+const probeEvery = 64
+
+// lookup reads a row from disk. Most new rows continue one of a few ascending sequences, so it learns the empty ranges
+// ahead of them, in which a lookup needs no disk.
+func (x *index) lookup(key string) (value string, found bool) {
+	if _, empty := x.ahead.end(key); empty {
+		x.check(nil)
+		return "", false
+	}
+	if value, found = x.read(x.encode(key)); found {
+		return value, true
+	}
+	if x.misses++; x.misses%probeEvery == 0 {
+		x.Ascend(key, func(next, _ string) bool {
+			x.ahead.add(key, next)
+			return false
+		})
+	}
+	return "", false
 }
 
 // Set implements kv.Index.
@@ -128,6 +152,7 @@ func (x *index) put(batch *pebble.Batch, key, value string, replaces bool) {
 	if x.check(batch.Set(x.encode(key), x.value, nil)); !replaces {
 		x.rows++
 		x.gaps.fill(key)
+		x.ahead.fill(key)
 	}
 }
 
