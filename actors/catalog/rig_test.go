@@ -11,9 +11,11 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
+	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
+	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 )
@@ -32,6 +34,8 @@ type member struct {
 	node     *sim.Node
 	joined   bool
 	direct   Direct
+	indexes  func() kv.Store
+	raftID   uint64
 	received []proto.Message // by its log, its coordinator, and the actor that sends the test's requests
 }
 
@@ -86,7 +90,7 @@ func (m *member) boot(rt runtime.Runtime) error {
 	_, err := rt.SpawnRoot(messages.CatalogPath, func() runtime.Actor {
 		return New(Config{
 			Knows: upgrade.Newest, ChunkBytes: 100,
-			Joined: m.joined, Direct: &m.direct,
+			Joined: m.joined, Direct: &m.direct, Indexes: m.indexes, Takeover: logconf.Takeover{Self: m.raftID},
 		})
 	})
 	return err

@@ -14,6 +14,7 @@ import (
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
+	"tiercel/store/kv/lsm"
 	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 )
@@ -52,7 +53,7 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 		}
 	}
 	for _, d := range s.dirs {
-		consider("the log of "+d.name, d.fromLog(), nil)
+		consider("the log of "+d.name, d.fromLog(s.scratch), nil)
 	}
 	for _, c := range archive.Candidates(s.sorted()) {
 		if best.before(c.Generation, c.Reaches) {
@@ -81,7 +82,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 		}
 		offset += uint64(len(body))
 	}
-	b, err := load(op, snapshot.LoadPieces, fs, c.Index)
+	b, err := load(op, s.scratch, snapshot.LoadPieces, fs, c.Index)
 	if err == nil && b.generation() != c.Generation {
 		return nil, model.Errorf(model.CodeCorrupt, op, "it is of generation %d, not %d", b.generation(), c.Generation)
 	}
@@ -89,7 +90,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 }
 
 func (s *sources) fromBackup(file Dir) (*base, error) {
-	b, err := load(s.op, snapshot.LoadFile, file.FS, file.Name)
+	b, err := load(s.op, s.scratch, snapshot.LoadFile, file.FS, file.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -101,23 +102,34 @@ func (s *sources) fromBackup(file Dir) (*base, error) {
 
 // fromLog loads what is left of the log of a node that was the only voter. It returns nil if there is no such log. The
 // log may reach further than the journal, which is written with a delay.
-func (d *source) fromLog() *base {
+func (d *source) fromLog(scratch *lsm.Scratch) *base {
 	committed := datadir.ReadLogMark(d.dir.FS, d.node)
 	if committed == 0 {
 		return nil
 	}
-	b, err := newestSnapshot(op, d.dir.FS)
+	b, err := newestSnapshot(op, scratch, d.dir.FS)
 	if err != nil || b.applyLog(d.dir.FS, committed, nil) != nil && b.cat.Err() != nil || b.cat.Cluster() == nil {
 		return nil // a checkpoint may be intact
 	}
 	return b
 }
 
+// withNewestSnapshot calls fn with the newest intact snapshot.
+func withNewestSnapshot(op string, fs vfs.FS, fn func(*base) error) error {
+	return lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
+		b, err := newestSnapshot(op, scratch, fs)
+		if err != nil {
+			return err
+		}
+		return fn(b)
+	})
+}
+
 // newestSnapshot returns the newest intact snapshot.
-func newestSnapshot(op string, fs vfs.FS) (b *base, err error) {
+func newestSnapshot(op string, scratch *lsm.Scratch, fs vfs.FS) (b *base, err error) {
 	indexes, err := snapshot.List(fs)
 	for _, index := range slices.Backward(indexes) {
-		if b, err = load(op, snapshot.Load, fs, index); err == nil {
+		if b, err = load(op, scratch, snapshot.Load, fs, index); err == nil {
 			return b, nil
 		}
 	}
@@ -126,9 +138,10 @@ func newestSnapshot(op string, fs vfs.FS) (b *base, err error) {
 
 // load reads a snapshot with one of the functions of package snapshot, and verifies the hash of its state.
 func load[Name any](
-	op string, read func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error), fs vfs.FS, name Name,
+	op string, scratch *lsm.Scratch, read func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error),
+	fs vfs.FS, name Name,
 ) (*base, error) {
-	b := &base{op: op, ix: kv.NewIndex()}
+	b := &base{op: op, ix: scratch.NewIndex()}
 	meta, err := read(fs, name, func(pairs []kv.Pair) error {
 		b.ix.Load(pairs)
 		return nil

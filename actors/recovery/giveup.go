@@ -120,17 +120,17 @@ type fileSaver struct {
 // keep writes the files of each tenant to a tar. It does so first for the last entry that is known to be committed,
 // then for the end of the log.
 func (k *fileSaver) keep() (*messages.LostPart, error) {
-	const op = "keep forgotten files"
-	b, err := newestSnapshot(op, k.fs)
-	if err != nil {
-		return nil, err
-	}
+	err := withNewestSnapshot("keep forgotten files", k.fs, k.keepFrom)
+	return k.part, err
+}
+
+func (k *fileSaver) keepFrom(b *base) error {
 	log, err := eachEntry(k.fs, true, 1, 0, nil) // reads no entry
 	if err == nil {
 		err = b.applyLog(k.fs, log.State.Commit, nil)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	k.cat = b.cat
 	k.part = &messages.LostPart{From: k.from, Committed: b.cat.Applied(), Cluster: proto.CloneOf(b.cat.Cluster())}
@@ -141,19 +141,19 @@ func (k *fileSaver) keep() (*messages.LostPart, error) {
 		}
 	}
 	if err := k.tenants(k.from - min(k.from, margin)); err != nil {
-		return nil, err
+		return err
 	}
 	slices.Sort(k.part.Paths)
 	k.unsure = true
 	if err := b.applyLog(k.fs, math.MaxUint64, k.noteRemoval); err != nil {
-		return nil, err
+		return err
 	}
 	for _, v := range b.cat.Volumes() {
 		if v.CreatedAt > k.part.Committed {
 			k.part.Volumes = append(k.part.Volumes, v.Id)
 		}
 	}
-	return k.part, k.tenants(k.part.Committed + 1)
+	return k.tenants(k.part.Committed + 1)
 }
 
 // noteRemoval records a delete or rename that may not have been committed, before it is applied.

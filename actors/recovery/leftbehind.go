@@ -23,14 +23,18 @@ type Left struct {
 // gone are Raft ids, as when the takeover is applied. It reads the log to its end and changes nothing. This node's copy
 // of a volume may be shorter than the catalog says, after its disk was restored or while it catches up. Copies on other
 // nodes that stay count as complete.
-func LeftBehind(op string, fs vfs.FS, raftID uint64, gone []uint64) (*Left, error) {
-	b, err := newestSnapshot(op, fs)
-	if err == nil {
-		err = b.applyLog(fs, math.MaxUint64, nil) // also the entries that are not known to be committed
-	}
-	if err != nil {
-		return nil, err
-	}
+func LeftBehind(op string, fs vfs.FS, raftID uint64, gone []uint64) (left *Left, err error) {
+	err = withNewestSnapshot(op, fs, func(b *base) error {
+		err := b.applyLog(fs, math.MaxUint64, nil) // also the entries that are not known to be committed
+		if err == nil {
+			left = b.leftBehind(fs, raftID, gone)
+		}
+		return err
+	})
+	return left, err
+}
+
+func (b *base) leftBehind(fs vfs.FS, raftID uint64, gone []uint64) *Left {
 	self, lost := "", make(map[string]bool)
 	nodes, rows := b.cat.Workers()
 	for i, node := range nodes {
@@ -50,7 +54,7 @@ func LeftBehind(op string, fs vfs.FS, raftID uint64, gone []uint64) (*Left, erro
 		}
 		return 0
 	})
-	return left, nil
+	return left
 }
 
 // countBeyond counts the content beyond the available end of each volume, and returns the first paths that it affects.

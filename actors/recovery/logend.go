@@ -43,7 +43,8 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
 				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
-	b, err := newestSnapshot(op, fs)
+	var b base
+	err = withNewestSnapshot(op, fs, func(loaded *base) error { b = *loaded; return nil })
 	if err != nil {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+

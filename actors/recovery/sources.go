@@ -8,9 +8,11 @@ import (
 	"slices"
 
 	"tiercel/cluster/archive"
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/store/datadir"
+	"tiercel/store/kv/lsm"
 	"tiercel/store/volume"
 )
 
@@ -30,11 +32,12 @@ type piece func() ([]byte, error)
 
 // sources has all directories, and the parts of the archive that were found in them.
 type sources struct {
-	op     string // name of the operation, for errors
-	dirs   []*source
-	items  map[archive.Item][]piece
-	opened []io.Closer
-	report Report
+	op      string // name of the operation, for errors
+	dirs    []*source
+	items   map[archive.Item][]piece
+	opened  []io.Closer
+	report  Report
+	scratch *lsm.Scratch
 }
 
 // withSources opens the directories, calls do, and closes them. It returns a report if do has begun to describe them.
@@ -42,7 +45,10 @@ func withSources(opt Options, do func(*sources) error) (*Report, error) {
 	s := &sources{op: op, items: make(map[archive.Item][]piece)}
 	err := s.openAll(opt)
 	if err == nil {
-		err = do(s)
+		err = lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
+			s.scratch = scratch
+			return do(s)
+		})
 	}
 	for _, f := range slices.Backward(s.opened) {
 		err = errors.Join(err, f.Close())

@@ -12,6 +12,8 @@ const (
 	MinCheckpointBytes = 16 << 20
 	// MaxSegments is the number of journal segments that triggers a checkpoint. A recovery must read them all.
 	MaxSegments = 512
+	// A large checkpoint allows one segment for each bytesPerSegment, so that a trickle of changes rewrites it rarely.
+	bytesPerSegment = 256 << 10
 	// KeepCheckpoints is the number of complete checkpoints to keep, with the journal since the oldest. If the newest
 	// is damaged, a recovery uses the one before.
 	KeepCheckpoints = 2
@@ -116,7 +118,7 @@ func Plan(in Input) Output {
 	for _, s := range segments {
 		bytes += s.Bytes
 	}
-	most := cmp.Or(in.Segments, MaxSegments)
+	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
 	out.Checkpoint = in.Under == 0 &&
 		(to < in.Gone || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
 	return out

@@ -103,6 +103,15 @@ func TestPlan_SaysWhatIsDue(t *testing.T) {
 	assert.Empty(t, raised.Retire, "it is all there is")
 }
 
+func TestPlan_ATrickleOfChangesRewritesALargeCheckpointRarely(t *testing.T) {
+	items := []Item{{Kind: Checkpoint, Generation: 1, Index: 100, Of: 1, Bytes: 1 << 30}}
+	for n := range uint64(4095) {
+		items = append(items, journal(1, 101+n, 101+n))
+	}
+	assert.False(t, Plan(Input{Generation: 1, Items: items}).Checkpoint)
+	assert.True(t, Plan(Input{Generation: 1, Items: append(items, journal(1, 4196, 4196))}).Checkpoint)
+}
+
 func TestPlan_RetiresWhatTheNewestTwoCheckpointsDoNotNeed(t *testing.T) {
 	first, second, third := checkpoint(1, 100, 1, 0), checkpoint(1, 200, 1, 0), checkpoint(1, 300, 2, 0, 1)
 	segments := []Item{journal(1, 101, 150), journal(1, 151, 210), journal(1, 211, 310)}

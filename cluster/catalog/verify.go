@@ -22,7 +22,6 @@ func (c *Catalog) Verify() []string {
 	a := &audit{
 		c:         c,
 		live:      map[uint64]int64{},
-		records:   map[record]bool{},
 		usage:     map[string]*messages.TenantRow{},
 		manifests: map[uint64]*manifestAudit{},
 		ages:      map[string]string{},
@@ -66,7 +65,6 @@ type audit struct {
 	ages      map[string]string // age rows not matched yet, by key
 	shares    map[string]int64  // rows that a shared charge counts, less those seen
 
-	records map[record]bool // of the indexed rows
 	// Reference rows and deadline rows that other rows call for, less those seen.
 	references, deadlines int
 
@@ -118,13 +116,17 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 // reference counts a reference of a row to a record. earlier are the row's extents before it.
 func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
 	indexed := a.c.indexed(key)
-	if !indexed || !a.records[r] {
-		a.live[r.volume] += int64(r.bytes)
-	}
-	if !indexed || slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
+	if indexed && slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
 		return
 	}
-	a.records[r] = true
+	if !indexed {
+		a.live[r.volume] += int64(r.bytes)
+		return
+	}
+	// A record counts with its first reference, so that no memory is needed for each record.
+	if first, _ := a.c.seek(r.key("")); first >= r.key(key) || first == "" {
+		a.live[r.volume] += int64(r.bytes)
+	}
 	a.references++
 	if !a.c.exists(r.key(key)) {
 		a.problem("row %q has no reference row for the record at %d of volume %d", key, r.offset, r.volume)
@@ -243,6 +245,10 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 // caches checks that the cached data is what New would derive from the rows.
 func (a *audit) caches() {
 	c, fresh := a.c, New(a.c.ix)
+	if again := Reopen(c.ix, c.knows, c.Summary()); !bytes.Equal(again.Summary(), fresh.Summary()) ||
+		again.applied != fresh.applied || again.garbage != fresh.garbage || len(again.uploads) != len(fresh.uploads) {
+		a.problem("the catalog that is reopened from its summary differs from the one that is loaded from all rows")
+	}
 	if fresh.halted != nil {
 		a.problem("the rows cannot be loaded: %v", fresh.halted)
 	}

@@ -29,7 +29,7 @@ var (
 // layers is the table. Nobody may import cmd, bench or the internal tests; see importable.
 var layers = []layer{
 	{dir: "cluster/model"},
-	{dir: "cluster/catalog", may: []string{"cluster/model", "messages", "store/kv"}, outside: protoOnly},
+	{dir: "cluster/catalog", may: []string{"cluster/model", "messages", "store/kv/."}, outside: protoOnly},
 	{dir: "cluster/logconf", may: []string{"cluster/model"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "cluster/voters", may: []string{"cluster/model", "cluster/election", "messages"}, outside: protoOnly},
@@ -42,7 +42,7 @@ var layers = []layer{
 		tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless,
 	},
 	{dir: "store/internal", may: []string{"cluster/model", "store/vfs"}, outside: anyModule, never: frameless},
-	{dir: "store/kv", outside: anyModule, never: frameless},
+	{dir: "store/kv", may: []string{"store/kv"}, outside: anyModule, never: frameless},
 	{
 		dir: "store/snapshot", may: append([]string{"store/kv"}, belowStore...),
 		tests: []string{"store/internal/storetest"}, outside: anyModule, never: frameless,

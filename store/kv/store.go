@@ -36,6 +36,9 @@ type Stored interface {
 // Failure is the value with which a method of an index panics if it cannot read or write.
 type Failure struct{ Err error }
 
+// Error implements error.
+func (f Failure) Error() string { return "the index has failed: " + f.Err.Error() }
+
 // Try calls fn, and returns the error of the first operation on an index that fails in it. fn ends at that operation,
 // so no caller can mistake a failed read for a missing row.
 func Try(fn func()) (err error) {

@@ -28,9 +28,10 @@ type Options struct {
 // Dir is a directory of indexes, each in a subdirectory with an ascending number. There are two while a new index is
 // built to replace the one in use.
 type Dir struct {
-	opt     Options
-	user    atomic.Uint64 // number of the newest one
-	blocked atomic.Int32  // writes that wait for room on the disk
+	opt       Options
+	user      atomic.Uint64 // number of the newest one
+	blocked   atomic.Int32  // writes that wait for room on the disk
+	impatient bool          // a full disk is a failure
 
 	mu      sync.Mutex // held during Open and Create
 	indexes []*index   // that may be open

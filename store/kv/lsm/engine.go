@@ -185,7 +185,7 @@ type patientFS struct {
 func (x *index) patiently(do func() error) error {
 	full := func(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 	err := do()
-	if !full(err) {
+	if !full(err) || x.impatient {
 		return err
 	}
 	x.blocked.Add(1)

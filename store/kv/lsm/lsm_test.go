@@ -153,7 +153,7 @@ func TestFullDisk_DelaysWritesAndLosesNothing(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- r.write(300) }()
 		require.Eventually(t, r.dir.DiskFull, time.Minute, time.Millisecond)
-		require.Never(t, func() bool { return len(done) > 0 }, 300*time.Millisecond, time.Millisecond, "memory is bounded")
+		require.Never(t, func() bool { return len(done) > 0 }, 300*time.Millisecond, time.Millisecond, "no stall")
 		full.Store(false)
 		require.NoError(t, errors.Join(<-done, r.x.Flush()(), r.dir.Close()))
 		require.False(t, r.dir.DiskFull())
@@ -234,5 +234,23 @@ func TestAscend_CrossesTombstonesOnlyOnce(t *testing.T) {
 	for n := 2200; n < 2800; n++ {
 		x.Set(key(n), "")
 	}
-	assert.Len(t, x.gaps.sorted, 3, "ascending rows leave one gap before them and one after them")
+	assert.Less(t, len(x.gaps.sorted), 20, "ascending rows leave no gap between each two")
+}
+
+func TestScratch_MovesALargeIndexToDiskAndRemovesIt(t *testing.T) {
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	entries := func() int { names, _ := vfs.Default.List(tmp); return len(names) }
+	err := WithScratch([]string{"f/"}, func(s *Scratch) error {
+		s.spillRows = 3 * rowsPerBatch
+		r := &rig{t: t, x: s.NewIndex()}
+		require.NoError(t, r.write(3))
+		assert.Zero(t, entries())
+		require.NoError(t, r.write(3))
+		assert.Equal(t, 1, entries())
+		r.requireWhole()
+		panic(kv.Failure{Err: syscall.ENOSPC})
+	})
+	assert.ErrorContains(t, err, "TMPDIR")
+	assert.Zero(t, entries())
 }

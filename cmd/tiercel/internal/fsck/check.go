@@ -12,6 +12,7 @@ import (
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
+	"tiercel/store/kv/lsm"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
@@ -71,7 +72,7 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 
 	c := &check{ctx: ctx, fs: over, o: o, node: dir.Identity(), report: newReport()}
 	c.report.NodeID, c.report.ClusterID, c.report.Quick = c.node.NodeID, c.node.ClusterID, o.Quick
-	if err := c.run(); err != nil {
+	if err := lsm.WithScratch(catalog.LargeTables, c.run); err != nil {
 		return nil, err
 	}
 	if ctx.Err() != nil {
@@ -104,6 +105,7 @@ type check struct {
 	node   datadir.NodeFile
 	report *Report
 
+	scratch *lsm.Scratch
 	index   kv.Index
 	catalog *catalog.Catalog
 	volumes *volume.Store
@@ -112,7 +114,8 @@ type check struct {
 	covered map[model.VolumeID]*int64 // record bytes that were read as part of files
 }
 
-func (c *check) run() (err error) {
+func (c *check) run(scratch *lsm.Scratch) (err error) {
+	c.scratch = scratch
 	if err := c.loadCatalog(); err != nil {
 		return err
 	}

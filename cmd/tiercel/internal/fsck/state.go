@@ -109,7 +109,7 @@ func message(err error) string {
 }
 
 func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
-	ix := kv.NewIndex()
+	ix := c.scratch.NewIndex()
 	meta, err := snapshot.Load(c.fs, index, func(pairs []kv.Pair) error {
 		ix.Load(pairs)
 		return c.ctx.Err()

@@ -1,0 +1,137 @@
+package catalog
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	pebblefs "github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	rules "tiercel/cluster/catalog"
+	"tiercel/messages"
+	"tiercel/store/kv/lsm"
+	"tiercel/store/snapshot"
+)
+
+// onDisk restarts a member with its index on Pebble. A later restart keeps all that the index was given.
+func (m *member) onDisk(fs pebblefs.FS) *member {
+	dir := lsm.NewDir(lsm.Options{
+		Path: "index", FS: fs, CacheBytes: 8 << 20, Tables: rules.LargeTables, Log: slog.New(slog.DiscardHandler),
+	})
+	m.rig.t.Cleanup(func() { _ = dir.Close() })
+	m.indexes = dir.Attach
+	m.node.Restart()
+	return m
+}
+
+func TestIndex_ARestartContinuesWhereTheIndexEnds(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	r.sessions(10)
+	m.catchUp()
+	taken := m.snapshot()
+	require.Equal(t, taken.Index, m.onDisk(pebblefs.NewMem()).where(), "an existing directory is converted")
+	r.sessions(10)
+	m.catchUp()
+	before := m.status()
+
+	m.node.Restart()
+	require.Equal(t, r.last(), m.where())
+	loaded, _ := answer[*messages.CatalogLoaded](m)
+	assert.Equal(t, []uint64{taken.Index, 2}, []uint64{loaded.Snapshot, loaded.AppliedTerm})
+	after := m.status()
+	assert.Equal(t, [][]byte{before.StateHash, before.ConfState}, [][]byte{after.StateHash, after.ConfState})
+
+	m.ask(&messages.RebuildIndex{Cause: "the log ends earlier"})
+	require.Equal(t, taken.Index, m.where())
+	m.catchUp()
+	assert.Equal(t, before.StateHash, m.status().StateHash)
+}
+
+func TestIndex_OfAnotherLogIsRebuilt(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0].onDisk(pebblefs.NewMem())
+	m.catchUp()
+	m.raftID++
+	m.node.Restart()
+	assert.EqualValues(t, snapshot.FirstIndex, m.where())
+}
+
+func TestIndex_OlderThanTheNewestSnapshotIsRebuilt(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0].onDisk(pebblefs.NewMem())
+	m.catchUp()
+	stored := m.indexes
+	m.indexes = nil // as under an older program
+	m.node.Restart()
+	r.sessions(10)
+	m.catchUp()
+	taken := m.snapshot()
+	m.indexes = stored
+	m.node.Restart()
+	assert.Equal(t, taken.Index, m.where())
+}
+
+func TestIndex_AFailureStopsTheNodeAndTheNextStartRebuildsIt(t *testing.T) {
+	var broken atomic.Bool
+	r := newRig(t, 1, 0)
+	m := r.members[0].onDisk(errorfs.Wrap(pebblefs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileWrite && broken.Load() {
+			return syscall.EIO
+		}
+		return nil
+	})))
+	r.sessions(10)
+	m.catchUp()
+	taken := m.snapshot()
+	r.sessions(10)
+	m.catchUp()
+	want := m.status().StateHash
+	broken.Store(true)
+	m.ask(&messages.TakeSnapshot{})
+	r.until("the node continues", func() bool { return !m.node.Up() })
+	assert.ErrorContains(t, m.node.Halted(), "index/ cannot be read or written")
+
+	broken.Store(false)
+	m.node.Restart()
+	require.Equal(t, taken.Index, m.where())
+	m.catchUp()
+	assert.Equal(t, want, m.status().StateHash)
+}
+
+func TestIndex_IsNotKeptAfterACommandThatStoppedTheCatalog(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0].onDisk(pebblefs.NewMem())
+	m.catchUp()
+	r.log(&messages.Command{Origin: "of a newer version"})
+	m.feed(r.last(), r.last())
+	r.until("the node continues", func() bool { return !m.node.Up() })
+	m.node.Restart()
+	assert.EqualValues(t, snapshot.FirstIndex, m.where())
+}
+
+func TestIndex_OfAnInstalledSnapshotReplacesTheOldOne(t *testing.T) {
+	r, fs := newRig(t, 1, 1), pebblefs.NewMem()
+	leader, m := r.members[0], r.members[1].onDisk(fs)
+	for range 2 {
+		r.sessions(10)
+		leader.catchUp()
+		taken := leader.snapshot()
+		m.where()
+		m.ask(&messages.InstallSnapshot{Node: "n-1", Index: taken.Index, Term: taken.Term})
+		r.until("it is not installed", func() bool { _, ok := answer[*messages.SnapshotInstalled](m); return ok })
+	}
+	r.sessions(3)
+	m.catchUp()
+	r.world.Run(time.Second)
+	names, err := fs.List("index")
+	require.NoError(t, err)
+	assert.Equal(t, []string{"2"}, names)
+	m.node.Restart()
+	assert.Equal(t, r.last(), m.where())
+}

@@ -1,0 +1,80 @@
+package lsm
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"os"
+
+	"tiercel/store/kv"
+)
+
+// Scratch provides indexes for offline work, such as a recovery. Each is in memory while it is small, and then moves
+// to the directory for temporary files. If there is no such directory, it stays in memory.
+type Scratch struct {
+	tables    []string
+	spillRows int
+	dirs      []*Dir
+}
+
+const scratchRows, scratchCacheBytes = 200_000, 64 << 20
+
+// WithScratch calls fn, and then removes the indexes that it has made. It returns the error of fn or of an index.
+// tables is as in Options.
+func WithScratch(tables []string, fn func(*Scratch) error) (err error) {
+	s := &Scratch{tables: tables, spillRows: scratchRows}
+	if failure := kv.Try(func() { err = fn(s) }); failure != nil {
+		err = fmt.Errorf("a temporary index in %s failed; set TMPDIR to another disk: %w", os.TempDir(), failure)
+	}
+	for _, dir := range s.dirs {
+		_ = dir.Close() // its content no longer matters
+		err = cmp.Or(err, os.RemoveAll(dir.opt.Path))
+	}
+	return err
+}
+
+// NewIndex returns an empty index, which is valid until WithScratch returns.
+func (s *Scratch) NewIndex() kv.Stored { return &spilling{Stored: kv.NewIndex(), scratch: s} }
+
+type spilling struct {
+	kv.Stored
+	scratch *Scratch
+	settled bool
+}
+
+// Load implements kv.Stored.
+func (x *spilling) Load(pairs []kv.Pair) {
+	x.spill()
+	x.Stored.Load(pairs)
+}
+
+// Begin implements kv.Index.
+func (x *spilling) Begin() {
+	x.spill()
+	x.Stored.Begin()
+}
+
+func (x *spilling) spill() {
+	if x.settled || x.Len() < x.scratch.spillRows {
+		return
+	}
+	x.settled = true
+	path, err := os.MkdirTemp("", "tiercel-index-")
+	if err != nil {
+		return
+	}
+	dir := NewDir(Options{
+		Path: path, CacheBytes: scratchCacheBytes, Tables: x.scratch.tables, Log: slog.New(slog.DiscardHandler),
+	})
+	dir.impatient, x.scratch.dirs = true, append(x.scratch.dirs, dir)
+	if err := dir.Attach().Create(func(onDisk kv.Stored) error {
+		walk := x.Snapshot()
+		for pairs := walk.Next(1 << 20); pairs != nil; pairs = walk.Next(1 << 20) {
+			onDisk.Load(pairs)
+		}
+		x.Stored = onDisk
+		return nil
+	}); err != nil {
+		panic(kv.Failure{Err: err})
+	}
+}
