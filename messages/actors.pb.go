@@ -14180,10 +14180,12 @@ func (x *TransferLeadershipReply) GetError() *Error {
 }
 
 type Lookup struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	MinApplied    uint64                 `protobuf:"varint,2,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
-	Items         []*LookupItem          `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	MinApplied uint64                 `protobuf:"varint,2,opt,name=min_applied,json=minApplied,proto3" json:"min_applied,omitempty"`
+	Items      []*LookupItem          `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
+	// As announced by the master that gave min_applied. A catalog that does not follow its log replies with applied 0.
+	ConfirmedBy   *ClusterRow `protobuf:"bytes,20,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14235,6 +14237,13 @@ func (x *Lookup) GetMinApplied() uint64 {
 func (x *Lookup) GetItems() []*LookupItem {
 	if x != nil {
 		return x.Items
+	}
+	return nil
+}
+
+func (x *Lookup) GetConfirmedBy() *ClusterRow {
+	if x != nil {
+		return x.ConfirmedBy
 	}
 	return nil
 }
@@ -17229,12 +17238,13 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\"n\n" +
 	"\x17TransferLeadershipReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
-	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\x83\x01\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"\xbe\x01\n" +
 	"\x06Lookup\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x1f\n" +
 	"\vmin_applied\x18\x02 \x01(\x04R\n" +
 	"minApplied\x12,\n" +
-	"\x05items\x18\x03 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\"\xfd\x04\n" +
+	"\x05items\x18\x03 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\x129\n" +
+	"\fconfirmed_by\x18\x14 \x01(\v2\x16.tiercel.v1.ClusterRowR\vconfirmedBy\"\xfd\x04\n" +
 	"\n" +
 	"LookupItem\x12&\n" +
 	"\x04stat\x18\x01 \x01(\v2\x10.tiercel.v1.StatH\x00R\x04stat\x126\n" +
@@ -17923,62 +17933,63 @@ var file_messages_actors_proto_depIdxs = []int32{
 	7,   // 291: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
 	4,   // 292: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
 	187, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 294: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 295: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 296: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 297: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	190, // 298: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	193, // 299: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	144, // 300: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	149, // 301: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	152, // 302: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	198, // 303: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 304: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 305: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	189, // 306: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 307: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 308: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 309: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 310: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	191, // 311: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	197, // 312: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	146, // 313: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	150, // 314: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	153, // 315: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	199, // 316: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 317: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 318: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 319: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 320: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	192, // 321: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	221, // 322: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 323: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	249, // 324: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 325: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	249, // 326: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 327: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 328: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	249, // 329: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 330: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 331: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	212, // 332: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 333: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 334: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 335: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	200, // 336: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 337: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	242, // 338: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	202, // 339: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	234, // 340: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 341: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 342: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 343: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	221, // 344: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	345, // [345:345] is the sub-list for method output_type
-	345, // [345:345] is the sub-list for method input_type
-	345, // [345:345] is the sub-list for extension type_name
-	345, // [345:345] is the sub-list for extension extendee
-	0,   // [0:345] is the sub-list for field type_name
+	231, // 294: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	24,  // 295: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 296: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 297: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 298: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	190, // 299: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	193, // 300: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	144, // 301: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	149, // 302: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	152, // 303: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	198, // 304: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 305: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 306: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	189, // 307: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 308: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 309: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 310: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 311: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	191, // 312: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	197, // 313: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	146, // 314: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	150, // 315: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	153, // 316: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	199, // 317: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 318: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 319: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 320: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 321: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	192, // 322: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	221, // 323: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 324: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	249, // 325: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 326: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	249, // 327: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 328: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 329: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	249, // 330: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 331: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 332: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	212, // 333: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 334: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 335: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 336: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	200, // 337: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 338: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	242, // 339: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	202, // 340: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	234, // 341: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 342: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 343: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 344: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	221, // 345: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	346, // [346:346] is the sub-list for method output_type
+	346, // [346:346] is the sub-list for method input_type
+	346, // [346:346] is the sub-list for extension type_name
+	346, // [346:346] is the sub-list for extension extendee
+	0,   // [0:346] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }

@@ -32,6 +32,10 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		c.refuse(ctx, m, model.Errorf(model.CodeUnavailable, "lookup", "this node holds no catalog"))
 		return
 	}
+	if m.ConfirmedBy != nil && len(m.Items) == 0 {
+		// A probe: the gateway no longer waits for its earlier lookups.
+		c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool { return w.req.ConfirmedBy != nil })
+	}
 	if len(c.waiting) >= maxWaiting {
 		c.refuse(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
 			"too many lookups are waiting for the catalog to catch up"))
@@ -60,6 +64,10 @@ func (c *Catalog) refuse(ctx *runtime.Context, m *messages.Lookup, err error) {
 }
 
 func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) {
+	if m.ConfirmedBy != nil && !rules.Follows(c.cat.Cluster(), c.term, m.ConfirmedBy) {
+		ctx.Send(to, &messages.LookupReply{Header: messages.ReplyHeader(m.Header)})
+		return
+	}
 	reply := &messages.LookupReply{
 		Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied(),
 		Answers: make([]*messages.LookupAnswer, 0, len(m.Items)),

@@ -137,6 +137,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onReadIndex(ctx, m)
 	case *messages.LookupReply:
 		g.onLookup(ctx, m)
+	case localDue:
+		g.onLocalFailed(ctx, m.batch)
 	case *messages.MasterReady:
 		g.onMaster(ctx, m)
 	case *actor.Terminated:

@@ -28,6 +28,7 @@ type reads struct {
 	count   int
 	shown   uint64    // highest applied index of any reply so far
 	lostAt  time.Time // when the master was lost; zero if there is one
+	probeAt time.Time // when the local catalog is probed next; zero while it serves reads
 }
 
 // uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
@@ -46,7 +47,9 @@ type readBatch struct {
 	items     []*read
 	since     time.Time
 	unchecked bool
-	master    model.NodeID // the master that was asked for the index
+	master    model.NodeID  // the master that was asked for the index
+	index     uint64        // that a catalog must have applied to answer
+	local     runtime.Timer // set while the local catalog is asked in place of the master's
 }
 
 func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
@@ -196,7 +199,8 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	}
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: items, since: ctx.Now(), unchecked: true}
-	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), max(1, g.reads.shown))
+	b.index = max(1, g.reads.shown)
+	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), nil)
 }
 
 // requeueReads requeues the reads that were sent to a master that is gone. The next master answers them, or the local
@@ -217,10 +221,11 @@ func (g *Gateway) requeueIf(lost func(*readBatch) bool) {
 	}
 }
 
-// lookup sends the batch to a catalog, which answers once it has applied the index at.
-func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, at uint64) {
+// lookup sends the batch to a catalog, which answers once it has applied the batch's index.
+func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, confirmedBy *messages.ClusterRow) {
 	req := &messages.Lookup{
-		Header: &messages.Header{Request: b.id}, MinApplied: at, Items: make([]*messages.LookupItem, len(b.items)),
+		Header: &messages.Header{Request: b.id}, MinApplied: b.index, ConfirmedBy: confirmedBy,
+		Items: make([]*messages.LookupItem, len(b.items)),
 	}
 	for i, r := range b.items {
 		req.Items[i] = r.item
@@ -242,14 +247,25 @@ func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) 
 		g.reads.waiting = append(b.items, g.reads.waiting...)
 		return
 	}
-	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, messages.CatalogPath), m.Index)
+	b.index = m.Index
+	g.route(ctx, b, m.Term)
 	g.flushReads(ctx)
 }
 
 func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	b, ok := g.reads.lookups[m.Header.GetRequest()]
+	if ok && b.local != nil && m.Applied == 0 {
+		g.onLocalFailed(ctx, b.id)
+		return
+	}
 	if !ok || len(m.Answers) != len(b.items) {
 		return
+	}
+	if b.local != nil {
+		b.local.Stop()
+		if len(b.items) == 0 {
+			g.reads.probeAt = time.Time{}
+		}
 	}
 	delete(g.reads.lookups, b.id)
 	g.reads.shown = max(g.reads.shown, m.Applied)

@@ -124,9 +124,13 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.handle(ctx, msg)
 	// The only voter is its own quorum. Raft answers its ReadIndex in the same way.
 	if l.leading && l.ownTermDone && l.alone() && !l.history.givingUp {
-		l.cfg.ReadIndex(l.committed)
+		l.cfg.ReadIndex(l.loneReadIndex())
 	}
 }
+
+// loneReadIndex returns the read index of the only voter. It covers the commit index that learners may have received,
+// because they serve reads. That index is ahead of l.committed while Raft returns a large commit in pieces.
+func (l *Log) loneReadIndex() uint64 { return max(l.committed, l.state.GetCommit()) }
 
 // handle has one line for each kind of message.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
@@ -291,7 +295,7 @@ func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
 		// Raft waits for the disk. But a lone voter that has applied an entry of its term knows the commit index by
 		// itself.
 		ctx.Send(read.from, &messages.ReadIndexReply{
-			Header: &messages.Header{Request: read.request}, Index: l.committed, Term: l.term,
+			Header: &messages.Header{Request: read.request}, Index: l.loneReadIndex(), Term: l.term,
 		})
 	default:
 		l.startRead(read)

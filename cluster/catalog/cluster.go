@@ -150,6 +150,14 @@ func ReplacedFrom(cluster *messages.ClusterRow, term, index uint64) uint64 {
 	return 0
 }
 
+// Follows reports whether a catalog with the row own, whose newest entry is of term, has applied a prefix of the log of
+// the master with the row master. Only then does an index mean the same in both. A term alone does not identify a log:
+// a takeover, or voters with restored disks, can use it again.
+func Follows(own *messages.ClusterRow, term uint64, master *messages.ClusterRow) bool {
+	return term == master.GetTerm() && own.GetTerm() == term && own.GetGeneration() == master.GetGeneration() &&
+		own.GetMaster() == master.GetMaster() && own.GetMasterSinceUnixMs() == master.GetMasterSinceUnixMs()
+}
+
 // keepMaster records which node an operator wants as master. Without a node, the best candidate leads.
 func (c *Catalog) keepMaster(e entry, keep *messages.KeepMaster) *messages.CommandResult {
 	node := keep.GetNode()

@@ -1,0 +1,61 @@
+package gateway
+
+import (
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/messages"
+)
+
+const (
+	// localTimeout is how long reads wait for the local catalog before the master's is asked.
+	localTimeout = 50 * time.Millisecond
+	// probeEvery is the least time between two probes of a local catalog that has failed to answer.
+	probeEvery = time.Second
+)
+
+// localDue is the timeout of a lookup in the local catalog.
+type localDue struct{ batch uint64 }
+
+// route chooses the catalog for a batch whose index the leader of term has confirmed (docs/design.md "Reads").
+func (g *Gateway) route(ctx *runtime.Context, b *readBatch, term uint64) {
+	announced := g.master.GetCluster()
+	switch {
+	case b.master == ctx.Runtime().Node(), announced == nil, announced.Term != term,
+		b.items[0].item.GetLink() != nil: // alone in its batch; the answer depends on the master's clock
+		g.askMaster(ctx, b)
+	case g.reads.probeAt.IsZero():
+		g.askLocal(ctx, b)
+	default:
+		g.askMaster(ctx, b)
+		if !g.now.Before(g.reads.probeAt) {
+			g.reads.probeAt = g.now.Add(probeEvery)
+			g.nextID++
+			g.askLocal(ctx, &readBatch{id: g.nextID, index: b.index}) // a batch without reads is a probe
+		}
+	}
+}
+
+func (g *Gateway) askMaster(ctx *runtime.Context, b *readBatch) {
+	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, messages.CatalogPath), nil)
+}
+
+func (g *Gateway) askLocal(ctx *runtime.Context, b *readBatch) {
+	b.local = ctx.After(localTimeout, localDue{b.id})
+	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), g.master.Cluster)
+}
+
+// onLocalFailed passes a batch that the local catalog has refused, or not answered in time, to the master's catalog.
+func (g *Gateway) onLocalFailed(ctx *runtime.Context, id uint64) {
+	b := g.reads.lookups[id]
+	if b == nil {
+		return
+	}
+	b.local.Stop()
+	delete(g.reads.lookups, id)
+	g.reads.probeAt = g.now.Add(probeEvery)
+	if len(b.items) > 0 {
+		g.nextID++ // a late refusal of the local catalog must not pass for the master's answer
+		g.askMaster(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, index: b.index})
+	}
+}
