@@ -7250,6 +7250,192 @@ func (x *ReadExtentReply) GetPart() uint32 {
 	return 0
 }
 
+// Compactor -> worker: read a record from one copy, and append it to an open volume. The header's budget is the timeout
+// of the read. Before cluster version 8 the order does not leave the master's node.
+type CopyRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Extent        *Extent                `protobuf:"bytes,2,opt,name=extent,proto3" json:"extent,omitempty"`
+	Source        string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"` // empty: the name and the part in the record's header
+	Volume        uint64                 `protobuf:"varint,6,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
+	Primary       string                 `protobuf:"bytes,8,opt,name=primary,proto3" json:"primary,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyRecord) Reset() {
+	*x = CopyRecord{}
+	mi := &file_messages_actors_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyRecord) ProtoMessage() {}
+
+func (x *CopyRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyRecord.ProtoReflect.Descriptor instead.
+func (*CopyRecord) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *CopyRecord) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CopyRecord) GetExtent() *Extent {
+	if x != nil {
+		return x.Extent
+	}
+	return nil
+}
+
+func (x *CopyRecord) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *CopyRecord) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *CopyRecord) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *CopyRecord) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *CopyRecord) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *CopyRecord) GetPrimary() string {
+	if x != nil {
+		return x.Primary
+	}
+	return ""
+}
+
+type CopyRecordReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Error         *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Unread        bool                   `protobuf:"varint,4,opt,name=unread,proto3" json:"unread,omitempty"` // the error is the source's; another copy may have the record
+	Extent        *Extent                `protobuf:"bytes,5,opt,name=extent,proto3" json:"extent,omitempty"`
+	DurableOn     []string               `protobuf:"bytes,6,rep,name=durable_on,json=durableOn,proto3" json:"durable_on,omitempty"` // members that have fsynced it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CopyRecordReply) Reset() {
+	*x = CopyRecordReply{}
+	mi := &file_messages_actors_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CopyRecordReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CopyRecordReply) ProtoMessage() {}
+
+func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CopyRecordReply.ProtoReflect.Descriptor instead.
+func (*CopyRecordReply) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *CopyRecordReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *CopyRecordReply) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *CopyRecordReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *CopyRecordReply) GetUnread() bool {
+	if x != nil {
+		return x.Unread
+	}
+	return false
+}
+
+func (x *CopyRecordReply) GetExtent() *Extent {
+	if x != nil {
+		return x.Extent
+	}
+	return nil
+}
+
+func (x *CopyRecordReply) GetDurableOn() []string {
+	if x != nil {
+		return x.DurableOn
+	}
+	return nil
+}
+
 // The worker's copy can take no more appends of this generation.
 type VolumeStopped struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -7266,7 +7452,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7278,7 +7464,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7291,7 +7477,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -7363,7 +7549,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7561,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7574,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -7491,7 +7677,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7503,7 +7689,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7516,7 +7702,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -7634,7 +7820,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7646,7 +7832,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7659,7 +7845,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -7681,7 +7867,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7879,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7892,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7748,7 +7934,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7760,7 +7946,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7773,7 +7959,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7805,7 +7991,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +8003,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +8016,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7893,7 +8079,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7905,7 +8091,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7918,7 +8104,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7937,7 +8123,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8135,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8148,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 type Heartbeat struct {
@@ -7985,7 +8171,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +8183,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +8196,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -8109,7 +8295,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8121,7 +8307,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8134,7 +8320,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -8168,7 +8354,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8180,7 +8366,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8193,7 +8379,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -8228,7 +8414,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8240,7 +8426,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8253,7 +8439,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -8341,7 +8527,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +8539,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +8552,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Candidate) GetNode() string {
@@ -8423,7 +8609,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8435,7 +8621,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8448,7 +8634,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -8482,7 +8668,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8680,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8693,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -8528,7 +8714,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +8726,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +8739,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -8582,7 +8768,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8594,7 +8780,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8607,7 +8793,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -8660,7 +8846,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8858,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8871,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8795,7 +8981,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8807,7 +8993,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8820,7 +9006,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8847,7 +9033,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8859,7 +9045,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8872,7 +9058,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8948,7 +9134,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8960,7 +9146,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8973,7 +9159,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -9004,7 +9190,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9016,7 +9202,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9029,7 +9215,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -9085,7 +9271,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9097,7 +9283,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9110,7 +9296,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -9144,7 +9330,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9156,7 +9342,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9169,7 +9355,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -9195,7 +9381,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9207,7 +9393,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9220,7 +9406,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -9240,7 +9426,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9252,7 +9438,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9265,7 +9451,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -9294,7 +9480,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9306,7 +9492,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9319,7 +9505,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -9360,7 +9546,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9558,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9571,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -9464,7 +9650,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +9662,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +9675,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -9540,7 +9726,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9552,7 +9738,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9565,7 +9751,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -9607,7 +9793,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9619,7 +9805,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9632,7 +9818,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -9660,7 +9846,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9672,7 +9858,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9685,7 +9871,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -9720,7 +9906,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9732,7 +9918,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9745,7 +9931,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9781,7 +9967,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9793,7 +9979,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9806,7 +9992,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9848,7 +10034,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9860,7 +10046,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9873,7 +10059,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9906,7 +10092,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9918,7 +10104,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9931,7 +10117,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9953,7 +10139,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9965,7 +10151,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9978,7 +10164,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -10027,7 +10213,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10039,7 +10225,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10052,7 +10238,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -10138,7 +10324,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10150,7 +10336,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10163,7 +10349,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -10214,7 +10400,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10226,7 +10412,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10239,7 +10425,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -10344,7 +10530,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10356,7 +10542,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10369,7 +10555,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -10455,7 +10641,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10653,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10480,7 +10666,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -10523,7 +10709,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10535,7 +10721,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10548,7 +10734,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -10592,7 +10778,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10604,7 +10790,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10617,7 +10803,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -10667,7 +10853,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10679,7 +10865,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10692,7 +10878,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -10735,7 +10921,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10747,7 +10933,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10760,7 +10946,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10807,7 +10993,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10819,7 +11005,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10832,7 +11018,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10905,7 +11091,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10917,7 +11103,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10930,7 +11116,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10979,7 +11165,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10991,7 +11177,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11004,7 +11190,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -11037,7 +11223,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11049,7 +11235,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11062,7 +11248,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -11086,7 +11272,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11098,7 +11284,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11111,7 +11297,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -11170,7 +11356,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11182,7 +11368,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11195,7 +11381,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -11244,7 +11430,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11256,7 +11442,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11269,7 +11455,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -11296,7 +11482,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11494,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11507,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -11353,7 +11539,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11365,7 +11551,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11378,7 +11564,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -11428,7 +11614,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11440,7 +11626,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11453,7 +11639,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -11500,7 +11686,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11512,7 +11698,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11525,7 +11711,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -11596,7 +11782,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11794,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11807,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -11663,7 +11849,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11675,7 +11861,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11688,7 +11874,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -11726,7 +11912,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11738,7 +11924,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11751,7 +11937,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11801,7 +11987,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11813,7 +11999,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11826,7 +12012,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11867,7 +12053,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11879,7 +12065,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11892,7 +12078,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11921,7 +12107,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11933,7 +12119,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11946,7 +12132,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11986,7 +12172,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11998,7 +12184,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12011,7 +12197,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -12080,7 +12266,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12092,7 +12278,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12105,7 +12291,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -12134,7 +12320,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12146,7 +12332,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12159,7 +12345,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -12199,7 +12385,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12211,7 +12397,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12224,7 +12410,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -12246,7 +12432,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12258,7 +12444,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12271,7 +12457,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -12312,7 +12498,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12324,7 +12510,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12337,7 +12523,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -12367,7 +12553,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12379,7 +12565,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12392,7 +12578,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -12439,7 +12625,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12451,7 +12637,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12464,7 +12650,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -12485,7 +12671,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12497,7 +12683,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12510,7 +12696,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -12551,7 +12737,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12563,7 +12749,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12576,7 +12762,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -12639,7 +12825,7 @@ type RebuildIndex struct {
 
 func (x *RebuildIndex) Reset() {
 	*x = RebuildIndex{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12837,7 @@ func (x *RebuildIndex) String() string {
 func (*RebuildIndex) ProtoMessage() {}
 
 func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12850,7 @@ func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndex.ProtoReflect.Descriptor instead.
 func (*RebuildIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *RebuildIndex) GetCause() string {
@@ -12683,7 +12869,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12881,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12894,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12726,7 +12912,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +12924,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +12937,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -12763,7 +12949,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12775,7 +12961,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12788,7 +12974,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -12800,7 +12986,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12812,7 +12998,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12825,7 +13011,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12842,7 +13028,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +13040,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +13053,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12920,7 +13106,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12932,7 +13118,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12945,7 +13131,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -13012,7 +13198,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13024,7 +13210,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13037,7 +13223,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -13179,7 +13365,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13191,7 +13377,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13204,7 +13390,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -13248,7 +13434,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13446,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13273,7 +13459,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -13310,7 +13496,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13508,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13521,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -13378,7 +13564,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13390,7 +13576,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13403,7 +13589,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -13442,7 +13628,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +13640,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13467,7 +13653,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -13533,7 +13719,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13731,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13744,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13600,7 +13786,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13612,7 +13798,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13625,7 +13811,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13661,7 +13847,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13859,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13686,7 +13872,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13724,7 +13910,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +13922,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +13935,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13797,7 +13983,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13809,7 +13995,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13822,7 +14008,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13848,7 +14034,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14046,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14059,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13900,7 +14086,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13912,7 +14098,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13925,7 +14111,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -14005,7 +14191,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14017,7 +14203,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14030,7 +14216,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -14085,7 +14271,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14097,7 +14283,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14110,7 +14296,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -14137,7 +14323,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14335,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14348,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -14192,7 +14378,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14204,7 +14390,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14217,7 +14403,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -14270,7 +14456,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14282,7 +14468,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14295,7 +14481,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -14485,7 +14671,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14497,7 +14683,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14510,7 +14696,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -14556,7 +14742,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14568,7 +14754,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14581,7 +14767,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14774,7 +14960,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14786,7 +14972,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14799,7 +14985,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14842,7 +15028,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14854,7 +15040,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14867,7 +15053,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14915,7 +15101,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14927,7 +15113,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14940,7 +15126,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -15005,7 +15191,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15017,7 +15203,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15030,7 +15216,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -15065,7 +15251,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15077,7 +15263,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15090,7 +15276,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -15119,7 +15305,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15131,7 +15317,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15144,7 +15330,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -15179,7 +15365,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15191,7 +15377,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15204,7 +15390,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -15242,7 +15428,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15254,7 +15440,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15267,7 +15453,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -15328,7 +15514,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15340,7 +15526,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15353,7 +15539,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{196}
+	return file_messages_actors_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -15405,7 +15591,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15417,7 +15603,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15430,7 +15616,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{197}
+	return file_messages_actors_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -15491,7 +15677,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15503,7 +15689,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15516,7 +15702,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{198}
+	return file_messages_actors_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -15591,7 +15777,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15603,7 +15789,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15616,7 +15802,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{199}
+	return file_messages_actors_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15681,7 +15867,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15693,7 +15879,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15706,7 +15892,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{200}
+	return file_messages_actors_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15756,7 +15942,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15768,7 +15954,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15781,7 +15967,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{201}
+	return file_messages_actors_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15816,7 +16002,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15828,7 +16014,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15841,7 +16027,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{202}
+	return file_messages_actors_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15878,7 +16064,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15890,7 +16076,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16633,7 +16819,27 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
-	"\x04part\x18z \x01(\rR\x04part\"\xbd\x01\n" +
+	"\x04part\x18z \x01(\rR\x04part\"\xfa\x01\n" +
+	"\n" +
+	"CopyRecord\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
+	"\x06extent\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x16\n" +
+	"\x06source\x18\x03 \x01(\tR\x06source\x12\x16\n" +
+	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\tR\x04path\x12\x16\n" +
+	"\x06volume\x18\x06 \x01(\x04R\x06volume\x12\x1e\n" +
+	"\n" +
+	"generation\x18\a \x01(\x04R\n" +
+	"generation\x12\x18\n" +
+	"\aprimary\x18\b \x01(\tR\aprimary\"\xe1\x01\n" +
+	"\x0fCopyRecordReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12'\n" +
+	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
+	"\x06unread\x18\x04 \x01(\bR\x06unread\x12*\n" +
+	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x1d\n" +
+	"\n" +
+	"durable_on\x18\x06 \x03(\tR\tdurableOn\"\xbd\x01\n" +
 	"\rVolumeStopped\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -17385,7 +17591,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 206)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -17476,260 +17682,262 @@ var file_messages_actors_proto_goTypes = []any{
 	(*SettingsChanged)(nil),          // 86: tiercel.v1.SettingsChanged
 	(*ReadExtent)(nil),               // 87: tiercel.v1.ReadExtent
 	(*ReadExtentReply)(nil),          // 88: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 89: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 90: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 91: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 92: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 93: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 94: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 95: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 96: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 97: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 98: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 99: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 100: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 101: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 102: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 103: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 104: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 105: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 106: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 107: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 108: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 109: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 110: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 111: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 112: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 113: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 114: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 115: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 116: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 117: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 118: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 119: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 120: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 121: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 122: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 123: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 124: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 125: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 126: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 127: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 128: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 129: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 130: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 131: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 132: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 133: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 134: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 135: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 136: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 137: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 138: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 139: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 140: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 141: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 142: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 143: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 144: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 145: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 146: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 147: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 148: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 149: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 150: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 151: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 152: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 153: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 154: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 155: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 156: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 157: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 158: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 159: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 160: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 161: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 162: tiercel.v1.CatalogLoaded
-	(*RebuildIndex)(nil),             // 163: tiercel.v1.RebuildIndex
-	(*AttachCatalog)(nil),            // 164: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 165: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 166: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 167: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 168: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 169: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 170: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 171: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 172: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 173: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 174: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 175: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 176: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 177: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 178: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 179: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 180: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 181: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 182: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 183: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 184: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 185: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 186: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 187: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 188: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 189: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 190: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 191: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 192: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 193: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 194: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 195: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 196: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 197: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 198: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 199: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 200: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 201: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 202: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 203: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 204: tiercel.v1.InstallLicenseReply
-	nil,                              // 205: tiercel.v1.Error.DetailsEntry
-	(*ScanVolumeReply_Record)(nil),   // 206: tiercel.v1.ScanVolumeReply.Record
-	nil,                              // 207: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 208: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 209: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 210: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 211: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 212: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 213: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 214: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 215: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 216: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 217: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),            // 218: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),            // 219: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),               // 220: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 221: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 222: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 223: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 224: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 225: tiercel.v1.DueMove
-	(*Release)(nil),                  // 226: tiercel.v1.Release
-	(*LinkRef)(nil),                  // 227: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 228: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 229: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 230: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 231: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 232: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 233: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 234: tiercel.v1.Warning
-	(*EventPage)(nil),                // 235: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 236: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 237: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 238: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 239: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 240: tiercel.v1.Command
-	(*Settings)(nil),                 // 241: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 242: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 243: tiercel.v1.JobKind
-	(JobState)(0),                    // 244: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 245: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 246: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 247: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 248: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 249: tiercel.v1.ReaderPin
+	(*CopyRecord)(nil),               // 89: tiercel.v1.CopyRecord
+	(*CopyRecordReply)(nil),          // 90: tiercel.v1.CopyRecordReply
+	(*VolumeStopped)(nil),            // 91: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 92: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 93: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 94: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 95: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 96: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 97: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 98: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 99: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 100: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 101: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 102: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 103: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 104: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 105: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 106: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 107: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 108: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 109: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 110: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 111: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 112: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 113: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 114: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 115: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 116: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 117: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 118: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 119: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 120: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 121: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 122: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 123: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 124: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 125: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 126: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 127: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 128: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 129: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 130: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 131: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 132: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 133: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 134: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 135: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 136: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 137: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 138: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 139: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 140: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 141: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 142: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 143: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 144: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 145: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 146: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 147: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 148: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 149: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 150: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 151: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 152: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 153: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 154: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 155: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 156: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 157: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 158: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 159: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 160: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 161: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 162: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 163: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 164: tiercel.v1.CatalogLoaded
+	(*RebuildIndex)(nil),             // 165: tiercel.v1.RebuildIndex
+	(*AttachCatalog)(nil),            // 166: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 167: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 168: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 169: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 170: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 171: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 172: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 173: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 174: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 175: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 176: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 177: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 178: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 179: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 180: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 181: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 182: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 183: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 184: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 185: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 186: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 187: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 188: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 189: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 190: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 191: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 192: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 193: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 194: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 195: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 196: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 197: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 198: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 199: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 200: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 201: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 202: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 203: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 204: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 205: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 206: tiercel.v1.InstallLicenseReply
+	nil,                              // 207: tiercel.v1.Error.DetailsEntry
+	(*ScanVolumeReply_Record)(nil),   // 208: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 209: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 210: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 211: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 212: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 213: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 214: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 215: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 216: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 217: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 218: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 219: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),            // 220: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),            // 221: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),               // 222: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 223: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 224: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 225: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 226: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 227: tiercel.v1.DueMove
+	(*Release)(nil),                  // 228: tiercel.v1.Release
+	(*LinkRef)(nil),                  // 229: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 230: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 231: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 232: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 233: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 234: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 235: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 236: tiercel.v1.Warning
+	(*EventPage)(nil),                // 237: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 238: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 239: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 240: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 241: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 242: tiercel.v1.Command
+	(*Settings)(nil),                 // 243: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 244: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 245: tiercel.v1.JobKind
+	(JobState)(0),                    // 246: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 247: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 248: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 249: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 250: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 251: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	205, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	207, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	208, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	209, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	210, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	211, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	210, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	211, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	212, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	212, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	213, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	214, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	208, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	210, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	208, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	210, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	213, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	215, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	214, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	216, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	215, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	216, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	217, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	218, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	219, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	217, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	218, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	219, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	220, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	221, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
 	4,   // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	220, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	222, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	210, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	212, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 43: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 44: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 45: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	211, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	212, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	213, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	214, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 48: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 49: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 50: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	221, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	212, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	223, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	214, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 53: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 54: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	217, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	219, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 56: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 57: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 58: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	222, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	223, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	224, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	225, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	226, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	211, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	224, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	225, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	226, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	227, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	228, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	213, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 65: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	227, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	228, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	229, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	230, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 68: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 69: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	229, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	212, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	231, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	214, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 72: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	230, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	232, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
 	4,   // 74: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
 	7,   // 75: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	231, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	232, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	212, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	233, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	233, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	234, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	214, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	235, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
 	62,  // 80: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	234, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	235, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	236, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	236, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	237, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	238, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
 	40,  // 84: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	201, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	237, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	238, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	203, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	239, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	240, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 88: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
 	4,   // 89: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	239, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	241, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
 	4,   // 91: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
 	4,   // 92: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
 	39,  // 93: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
@@ -17739,20 +17947,20 @@ var file_messages_actors_proto_depIdxs = []int32{
 	44,  // 97: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
 	7,   // 98: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
 	4,   // 99: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	240, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	242, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
 	4,   // 101: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
 	48,  // 102: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	210, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	231, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	212, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	233, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
 	62,  // 105: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	50,  // 106: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	238, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	240, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
 	4,   // 108: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	52,  // 109: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 110: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	54,  // 111: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
 	7,   // 112: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	221, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	223, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
 	4,   // 114: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
 	52,  // 115: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
 	4,   // 116: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
@@ -17764,7 +17972,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	62,  // 122: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
 	7,   // 123: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	61,  // 124: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	234, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	236, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
 	4,   // 126: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
 	4,   // 127: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 128: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
@@ -17780,7 +17988,7 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 138: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
 	4,   // 139: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
 	7,   // 140: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	206, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	208, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
 	4,   // 142: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
 	4,   // 143: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
 	7,   // 144: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
@@ -17793,203 +18001,208 @@ var file_messages_actors_proto_depIdxs = []int32{
 	4,   // 151: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
 	4,   // 152: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
 	7,   // 153: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	241, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	243, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
 	4,   // 155: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	221, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	223, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
 	4,   // 157: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
 	7,   // 158: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 159: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	233, // 160: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 161: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 162: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	50,  // 163: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 164: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 165: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 166: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 167: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	242, // 168: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 169: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	62,  // 170: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	233, // 171: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	100, // 172: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	100, // 173: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 174: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 175: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	102, // 176: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	50,  // 177: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	207, // 178: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	102, // 179: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 180: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 182: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	107, // 183: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	233, // 184: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	62,  // 185: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	212, // 186: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 187: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 188: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 189: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	102, // 190: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 191: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 192: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 193: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 194: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 195: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 196: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 197: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 198: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 199: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 200: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 201: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 202: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	123, // 203: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	118, // 204: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 205: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 206: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 207: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	243, // 208: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 209: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 210: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	123, // 211: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	236, // 212: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	118, // 213: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 214: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	244, // 215: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 216: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 217: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 218: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	127, // 219: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	61,  // 220: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 221: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 222: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 223: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	130, // 224: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	212, // 225: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 226: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	245, // 227: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 228: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	241, // 229: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 230: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 231: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	231, // 232: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 233: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 234: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 235: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	136, // 236: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	246, // 237: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
-	4,   // 238: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	247, // 239: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
-	4,   // 240: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 241: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	136, // 242: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 243: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 244: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 245: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	141, // 246: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 247: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 248: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 249: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	145, // 250: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 251: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 252: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	147, // 253: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	148, // 254: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 255: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 256: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 257: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	151, // 258: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	232, // 259: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 260: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 261: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 262: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	141, // 263: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 264: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	240, // 265: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 266: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 267: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 268: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 269: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 270: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	159, // 271: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	240, // 272: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	48,  // 273: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	240, // 274: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 275: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	248, // 276: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	50,  // 277: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 278: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 279: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 280: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 281: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 282: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 283: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 284: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 285: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 286: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 287: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	183, // 288: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 289: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 290: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 291: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 292: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	187, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	231, // 294: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	24,  // 295: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 296: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 297: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 298: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	190, // 299: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	193, // 300: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	144, // 301: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	149, // 302: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	152, // 303: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	198, // 304: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 305: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 306: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	189, // 307: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 308: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 309: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 310: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 311: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	191, // 312: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	197, // 313: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	146, // 314: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	150, // 315: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	153, // 316: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	199, // 317: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 318: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 319: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 320: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 321: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	192, // 322: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	221, // 323: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 324: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	249, // 325: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 326: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	249, // 327: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 328: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 329: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	249, // 330: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 331: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 332: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	212, // 333: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 334: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 335: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 336: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	200, // 337: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 338: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	242, // 339: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	202, // 340: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	234, // 341: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 342: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 343: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 344: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	221, // 345: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	346, // [346:346] is the sub-list for method output_type
-	346, // [346:346] is the sub-list for method input_type
-	346, // [346:346] is the sub-list for extension type_name
-	346, // [346:346] is the sub-list for extension extendee
-	0,   // [0:346] is the sub-list for field type_name
+	4,   // 159: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	223, // 160: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	4,   // 161: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	7,   // 162: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	223, // 163: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	4,   // 164: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	235, // 165: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 166: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 167: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	50,  // 168: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 169: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 170: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 171: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 172: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	244, // 173: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 174: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	62,  // 175: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	235, // 176: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	102, // 177: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	102, // 178: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 179: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 180: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	104, // 181: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	50,  // 182: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	209, // 183: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	104, // 184: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 185: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 186: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 187: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	109, // 188: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	235, // 189: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	62,  // 190: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	214, // 191: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 192: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 193: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 194: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	104, // 195: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 196: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 197: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 198: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 199: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 200: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 201: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 202: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 203: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 204: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 205: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 206: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 207: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	125, // 208: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	120, // 209: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 210: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 211: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 212: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	245, // 213: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 214: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 215: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	125, // 216: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	238, // 217: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	120, // 218: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 219: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	246, // 220: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 221: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 222: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 223: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	129, // 224: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	61,  // 225: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 226: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 227: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 228: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	132, // 229: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	214, // 230: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 231: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	247, // 232: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 233: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	243, // 234: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 235: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 236: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	233, // 237: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 238: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 239: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 240: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	138, // 241: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	248, // 242: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 243: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	249, // 244: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 245: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 246: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	138, // 247: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 248: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 249: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 250: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	143, // 251: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 252: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 253: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 254: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	147, // 255: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 256: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 257: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	149, // 258: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	150, // 259: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 260: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 261: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 262: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	153, // 263: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	234, // 264: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 265: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 266: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 267: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	143, // 268: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 269: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	242, // 270: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 271: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 272: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 273: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 274: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 275: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	161, // 276: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	242, // 277: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	48,  // 278: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	242, // 279: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 280: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	250, // 281: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	50,  // 282: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 283: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 284: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 285: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 286: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 287: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 288: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 289: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 290: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 291: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 292: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	185, // 293: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 294: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 295: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 296: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 297: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	189, // 298: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	233, // 299: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	24,  // 300: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 301: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 302: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 303: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	192, // 304: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	195, // 305: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	146, // 306: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	151, // 307: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	154, // 308: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	200, // 309: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 310: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 311: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	191, // 312: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 313: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 314: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 315: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	34,  // 316: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	193, // 317: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	199, // 318: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	148, // 319: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	152, // 320: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	155, // 321: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	201, // 322: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 323: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 324: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 325: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 326: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	194, // 327: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	223, // 328: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 329: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	251, // 330: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 331: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	251, // 332: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 333: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 334: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	251, // 335: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 336: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 337: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	214, // 338: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 339: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 340: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 341: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	202, // 342: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 343: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	244, // 344: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	204, // 345: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	236, // 346: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 347: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 348: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 349: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	223, // 350: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	351, // [351:351] is the sub-list for method output_type
+	351, // [351:351] is the sub-list for method input_type
+	351, // [351:351] is the sub-list for extension type_name
+	351, // [351:351] is the sub-list for extension extendee
+	0,   // [0:351] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -18012,7 +18225,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Release)(nil),
 		(*EditVersions_MoveDirectory)(nil),
 	}
-	file_messages_actors_proto_msgTypes[185].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[187].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -18025,7 +18238,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[187].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[189].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -18044,7 +18257,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   206,
+			NumMessages:   208,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -20,5 +20,5 @@
 //
 // Read first: volume.go (group commit), replicate.go (primary and followers), pipeline.go (window, retries, lag),
 // worker.go and open.go (opening and fencing), settle.go (catching up or creating a copy), bandwidth.go (rate limits),
-// drop.go, scrub.go (checks), disk.go (capacity and disk health).
+// copy_record.go (compaction), drop.go, scrub.go (checks), disk.go (capacity and disk health).
 package worker

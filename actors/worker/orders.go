@@ -23,10 +23,14 @@ type raised struct {
 	err   error
 }
 
+func epochOf(order messages.Headed) model.Epoch {
+	return model.Epoch{Generation: order.GetHeader().GetEpochGeneration(), Term: order.GetHeader().GetEpochTerm()}
+}
+
 // onOrder executes an order of the highest epoch seen. A higher epoch is made durable first, so that older masters are
 // still refused after a restart.
 func (w *Worker) onOrder(ctx *runtime.Context, o order) {
-	epoch := model.Epoch{Generation: o.m.GetHeader().GetEpochGeneration(), Term: o.m.GetHeader().GetEpochTerm()}
+	epoch := epochOf(o.m)
 	switch {
 	case epoch.Less(w.epoch):
 		w.refuse(ctx, o,
@@ -99,6 +103,8 @@ func (w *Worker) execute(ctx *runtime.Context, o order) {
 		w.verifyCopy(ctx, o.from, m)
 	case *messages.ScrubCopies:
 		w.scrubCopies(ctx, o.from, m)
+	case *messages.CopyRecord:
+		w.copyRecord(ctx, o.from, m)
 	}
 }
 
@@ -126,5 +132,7 @@ func (w *Worker) refuse(ctx *runtime.Context, o order, err error) {
 		ctx.Send(o.from, &messages.ScrubCopiesReply{
 			Header: messages.ReplyHeader(m.Header), Job: m.Job, Node: node, Error: e,
 		})
+	case *messages.CopyRecord:
+		ctx.Send(o.from, &messages.CopyRecordReply{Header: messages.ReplyHeader(m.Header), Source: m.Source, Error: e})
 	}
 }

@@ -58,7 +58,9 @@ type Worker struct {
 	settings             *messages.Settings // nil until received, which means no limits
 	incoming             turns              // rate limit for settling
 	verifying            map[uint64]*check
-	verifies             turns // rate limit for verifying
+	verifies             turns                  // rate limit for verifying
+	records              map[uint64]*recordCopy // by the number of their read and append
+	recordBytes          uint64                 // of their content
 	scrub                scrub
 	disk                 diskHealth
 	syncs                syncs
@@ -84,6 +86,7 @@ func New(cfg Config) *Worker {
 	return &Worker{
 		cfg: cfg, open: make(map[uint64]*openVolume), opening: make(map[uint64]*opening), epoch: cfg.Epoch,
 		settling: make(map[uint64]*settling), verifying: make(map[uint64]*check), peers: make(map[string]*peer),
+		records: make(map[uint64]*recordCopy),
 	}
 }
 
@@ -115,7 +118,7 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 	case *capacityRead:
 		w.onCapacityRead(ctx, m)
 	case *messages.ReportVolumes, *messages.OpenVolume, *messages.FenceVolume, *messages.SettleVolume,
-		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies:
+		*messages.DropCopy, *messages.VerifyCopy, *messages.ScrubCopies, *messages.CopyRecord:
 		w.onOrder(ctx, order{from: ctx.Sender(), m: m.(messages.Headed)})
 	case *raised:
 		w.onRaised(ctx, m)
@@ -131,6 +134,12 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.reconcilePipelines(ctx)
 	case *messages.ReadExtent:
 		w.onReadExtent(ctx, m)
+	case *messages.ReadExtentReply:
+		w.onRecordRead(ctx, m)
+	case *messages.AppendRecordsReply:
+		w.onRecordAppended(ctx, m)
+	case recordDue:
+		w.onRecordDue(ctx, m)
 	case *messages.ReadVolume:
 		w.onReadVolume(ctx, m)
 	case *messages.ScanVolume:

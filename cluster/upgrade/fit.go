@@ -19,7 +19,8 @@ import (
 //	   quotas count metadata and can limit files; a tenant has a limit of links
 //	7  a link does not change the attributes of a locked version; a job can fail; the copies that must remain are
 //	   counted by host; the event of a loss has its tier
-//	8  releases; directories can be renamed; a new master shortens the pins of unfinished backups
+//	8  releases; directories can be renamed; a new master shortens the pins of unfinished backups;
+//	   workers copy the records of compaction
 const Newest = 8
 
 // Releases is the first cluster version with releases and renames of directories.
@@ -27,6 +28,9 @@ const Releases = 8
 
 // InheritedPins is the first cluster version in which a new master shortens the pins of unfinished backups.
 const InheritedPins = 8
+
+// CopyRecord is the first cluster version in which every worker knows the order CopyRecord.
+const CopyRecord = 8
 
 // Pins is the first cluster version with reference rows, pins and lifecycle rules.
 const Pins = 5

@@ -28,7 +28,7 @@ func (c *Compactor) onBandwidth(ctx *runtime.Context, b *messages.BandwidthGrant
 		c.end(ctx, m)
 	default:
 		m.began = ctx.Now()
-		c.readNext(ctx, m)
+		c.tryNext(ctx, m)
 		c.advance(ctx)
 	}
 }

@@ -83,12 +83,10 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onPins(ctx, m)
 	case *messages.BandwidthGranted:
 		c.onBandwidth(ctx, m)
-	case *messages.ReadExtentReply:
-		c.onRead(ctx, m)
 	case *messages.BeginReply:
 		c.onBegun(ctx, m)
-	case *messages.AppendRecordsReply:
-		c.onAppended(ctx, m)
+	case *messages.CopyRecordReply:
+		c.onCopied(ctx, m)
 	case *messages.ReportVolumesReply:
 		c.onHeld(ctx, m)
 	}

@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -35,6 +36,7 @@ type dump struct {
 	readFails bool
 	appendFor time.Duration // how long the primary takes for an append
 	appends   int
+	copiers   []string // workers that got the orders
 	walks     int
 	checks    int
 	deleted   []string // copies that workers were told to delete
@@ -69,7 +71,7 @@ func newDump(t *testing.T, extents int) *dump {
 	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
 	d.Spawn("w-1", messages.WorkerPath, d.worker("w-1"))
 	d.Spawn("w-2", messages.WorkerPath, d.worker("w-2"))
-	d.Spawn("w-1", messages.VolumePath(9, 4), d.primary)
+	d.Spawn("m", messages.WorkerPath, d.worker("m"))
 	return d
 }
 
@@ -120,20 +122,11 @@ func (d *dump) repair(ctx *runtime.Context, msg any) {
 func (d *dump) worker(node string) mastertest.Func {
 	return func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
-		case *messages.ReadExtent:
-			assert.Equal(d.T, "w-1", node, "only a verified copy is read")
-			d.reads = append(d.reads, m.Extent.Offset/150)
-			if d.readFails {
-				ctx.Reply(&messages.ReadExtentReply{
-					Header: messages.ReplyHeader(m.Header), Node: node, Error: &messages.Error{Code: "corrupt"},
-				})
-				return
-			}
-			d.under++
-			d.most = max(d.most, d.under)
-			ctx.SendBulk(ctx.Sender(), &messages.ReadExtentReply{
-				Header: messages.ReplyHeader(m.Header), Body: make([]byte, m.To-m.From), Node: node,
-			})
+		case *messages.CopyRecord:
+			d.copiers = append(d.copiers, node)
+			d.copyRecord(ctx, m)
+		case func(*runtime.Context):
+			m(ctx)
 		case *messages.CheckCopy:
 			d.checks++
 		case *messages.DropCopy:
@@ -153,26 +146,25 @@ func (d *dump) worker(node string) mastertest.Func {
 	}
 }
 
-// primary has fsynced what it answers; its follower has not said so yet.
-func (d *dump) primary(ctx *runtime.Context, msg any) {
-	if late, ok := msg.(func(*runtime.Context)); ok {
-		late(ctx)
-	}
-	m, ok := msg.(*messages.AppendRecords)
-	if !ok {
+// copyRecord replies with a record that the primary has fsynced; its follower has not said so yet.
+func (d *dump) copyRecord(ctx *runtime.Context, m *messages.CopyRecord) {
+	assert.Equal(d.T, "w-1", m.Source, "only a verified copy is read")
+	assert.EqualValues(d.T, mastertest.Term, m.Header.EpochTerm)
+	d.reads = append(d.reads, m.Extent.Offset/150)
+	reply := &messages.CopyRecordReply{Header: messages.ReplyHeader(m.Header), Source: m.Source}
+	if d.readFails {
+		reply.Unread, reply.Error = true, &messages.Error{Code: "corrupt"}
+		ctx.Reply(reply)
 		return
 	}
+	d.under++
+	d.most = max(d.most, d.under)
 	d.appends++
-	item := m.Items[0]
-	assert.Zero(d.T, item.Session)
 	d.end += 150
-	reply := &messages.AppendRecordsReply{Header: messages.ReplyHeader(m.Header), Volume: 9,
-		Items: []*messages.AppendedItem{{
-			Item: item.Item, DurableOn: []string{"w-1"}, InSync: []string{"w-1"},
-			Extent: &messages.Extent{
-				Volume: 9, Generation: 4, Offset: d.end - 150, RecordBytes: 150, BodyBytes: uint64(len(item.Body)),
-			},
-		}}}
+	reply.DurableOn = []string{"w-1"}
+	reply.Extent = &messages.Extent{
+		Volume: m.Volume, Generation: m.Generation, Offset: d.end - 150, RecordBytes: 150, BodyBytes: m.Extent.BodyBytes,
+	}
 	to := ctx.Sender()
 	ctx.After(d.appendFor, func(ctx *runtime.Context) { ctx.Send(to, reply) })
 }
@@ -219,6 +211,15 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 	assert.ElementsMatch(t, []string{
 		"1.11 on w-1, dropped: true", "1.12 on w-2, dropped: true",
 	}, d.deleted, "their space is freed immediately")
+}
+
+func TestCompactor_SendsNoOrderToANodeThatMayNotKnowIt(t *testing.T) {
+	for version, worker := range map[uint32]string{upgrade.CopyRecord - 1: "m", upgrade.CopyRecord: "w-1"} {
+		d := newDump(t, 1)
+		d.Status.Cluster.ClusterVersion = version
+		d.compact(2 * compactEvery)
+		assert.Equal(t, []string{worker}, d.copiers, "cluster version %d", version)
+	}
 }
 
 func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package compaction empties volumes that are mostly deleted content, small or damaged, and gives their space back.
 //
-// A volume is first retired. Each of its live extents is then copied to another volume, and the new location is
-// committed to the log. When no file refers to the old volume, it is dropped. cluster/compaction chooses the volumes.
+// A volume is first retired. A worker then copies each live extent to another volume, and the compactor commits the new
+// location to the log. When no file refers to the old volume, it is dropped. cluster/compaction chooses the volumes.
 // actors/master/repair keeps the compaction job and grants its bandwidth.
 //
 // It owns nothing durable: a new master's compactor sees in the catalog which volumes are retiring, and continues.

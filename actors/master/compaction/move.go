@@ -4,11 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -17,9 +16,8 @@ type moveStep uint8
 
 const (
 	moveWaiting   moveStep = iota // for bandwidth
-	moveReading                   // from a verified copy
 	moveBeginning                 // a volume is being asked for
-	moveAppending                 // on its way to the primary
+	moveCopying                   // a worker reads and appends it
 	moveProving                   // until every member has fsynced it
 	moveCommitting
 )
@@ -27,20 +25,18 @@ const (
 // compactProof is the interval at which the members' watermarks are polled.
 const compactProof = 300 * time.Millisecond
 
-// move is one extent on its way to another volume.
+// move is one extent on its way to another volume. Its content never reaches this actor.
 type move struct {
 	id       uint64 // of the request, the item and the grant of every step
 	named    *messages.NamedExtent
 	step     moveStep
-	began    time.Time // time of its first read
-	since    time.Time // of the step
-	tier     uint32
-	sources  []string // copies that have not been tried
-	body     []byte
-	part     uint32   // from the header of the record
-	target   uint64   // volume that was granted for it
-	replicas []string // that must hold it
-	proven   []string // members that have fsynced it
+	began    time.Time           // when its bandwidth was granted
+	since    time.Time           // of the step
+	row      *messages.VolumeRow // of the volume that it leaves
+	tried    []string            // sources, in order; the last is that of the current order
+	target   uint64              // volume that was granted for it
+	replicas []string            // that must hold it
+	proven   []string            // members that have fsynced it
 	extent   *messages.Extent
 	proposal uint64
 }
@@ -51,24 +47,25 @@ func (c *Compactor) start(ctx *runtime.Context, n *messages.NamedExtent) {
 		return // the next pass finds it again
 	}
 	c.next++
-	m := &move{id: c.next, named: n, tier: row.Tier, sources: c.sourcesOf(row), began: ctx.Now()}
+	m := &move{id: c.next, named: n, row: row, began: ctx.Now()}
 	c.pass.moves = append(c.pass.moves, m)
 	c.pass.bytes += n.Extent.BodyBytes
 	c.to(ctx, m, moveWaiting)
 	c.requestBandwidth(ctx, m)
 }
 
-// sourcesOf returns the copies to read from: verified ones first (local, then on healthy workers, then the rest), and
-// damaged ones last. Reads verify checksums, and most of a damaged copy is usually intact.
-func (c *Compactor) sourcesOf(row *messages.VolumeRow) []string {
+// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader, then on healthy workers,
+// then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy is usually intact.
+func (c *Compactor) sourcesOf(of *move, reader string) []string {
 	var here, healthy, others, damaged []string
-	for _, m := range row.Members {
+	for _, m := range of.row.Members {
 		i, known := slices.BinarySearch(c.nodes, m.Node)
 		switch {
+		case slices.Contains(of.tried, m.Node):
 		case m.Damaged:
 			damaged = append(damaged, m.Node)
 		case !whole(m):
-		case m.Node == c.cluster.GetMaster():
+		case m.Node == reader:
 			here = append(here, m.Node)
 		case known && c.workers[i].State == messages.WorkerState_HEALTHY:
 			healthy = append(healthy, m.Node)
@@ -95,9 +92,10 @@ func (c *Compactor) moveOf(id uint64, step moveStep) *move {
 	return c.pass.moves[i]
 }
 
-// readNext reads from the next copy, or gives the extent up for this pass.
-func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
-	if len(m.sources) == 0 {
+// tryNext asks for a target volume if a source is left, or gives the extent up for this pass. Each attempt gets its own
+// grant, because the previous target may have been sealed while a source was silent.
+func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
+	if len(c.sourcesOf(m, "")) == 0 {
 		if c.pass != nil {
 			c.pass.failed[m.named.Extent.Volume]++
 		}
@@ -105,12 +103,12 @@ func (c *Compactor) readNext(ctx *runtime.Context, m *move) {
 		c.end(ctx, m)
 		return
 	}
-	node := m.sources[0]
-	m.sources = m.sources[1:]
-	c.to(ctx, m, moveReading)
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.ReadExtent{
-		Header: &messages.Header{Request: m.id}, Extent: m.named.Extent, To: m.named.Extent.BodyBytes,
-		WithName: m.named.Tenant == "",
+	c.to(ctx, m, moveBeginning)
+	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
+		Header: &messages.Header{Request: m.id},
+		Items: []*messages.BeginItem{
+			{Item: m.id, Tier: m.row.Tier, Bytes: m.named.Extent.BodyBytes, Tenant: m.named.Tenant, Reserved: true},
+		},
 	})
 }
 
@@ -135,37 +133,8 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	}
 }
 
-// onRead takes verified content and asks for a volume to put it in.
-func (c *Compactor) onRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
-	m := c.moveOf(r.Header.GetRequest(), moveReading)
-	if m == nil {
-		return
-	}
-	if model.CodeOf(r.Error.Err("read")) == model.CodeCorrupt && whole(c.rows[m.named.Extent.Volume].MemberOn(r.Node)) {
-		ctx.Send(ctx.Runtime().Peer(model.NodeID(r.Node), messages.WorkerPath), &messages.CheckCopy{
-			Volume: m.named.Extent.Volume, Cause: "compaction met damage: " + r.Error.GetMessage(),
-		})
-	}
-	if r.Error != nil || uint64(len(r.Body)) != m.named.Extent.BodyBytes {
-		c.readNext(ctx, m)
-		return
-	}
-	m.body = r.Body
-	if m.named.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
-		m.named, m.part = proto.CloneOf(m.named), r.Part
-		m.named.Tenant, m.named.Path = r.Tenant, r.Path
-	}
-	c.to(ctx, m, moveBeginning)
-	ctx.Request(ctx.Runtime().Local(messages.CoordinatorPath), &messages.Begin{
-		Header: &messages.Header{Request: m.id},
-		Items: []*messages.BeginItem{
-			{Item: m.id, Tier: m.tier, Bytes: uint64(len(m.body)), Tenant: m.named.Tenant, Reserved: true},
-		},
-	})
-}
-
-// onBegun sends the content to the primary of the volume that was granted. The record carries session 0, which no
-// gateway uses. It becomes live only through the log.
+// onBegun orders the primary of the granted volume to copy the record. While other nodes may run a program without that
+// order, the worker of this node executes it.
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
@@ -176,29 +145,41 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			c.end(ctx, m) // there is no room now; the next pass tries again
 			continue
 		}
-		m.target, m.replicas = g.Volume, g.Members
-		c.to(ctx, m, moveAppending)
-		ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.VolumePath(g.Volume, g.Generation)),
-			&messages.AppendRecords{
-				Header: &messages.Header{Request: m.id}, Volume: g.Volume, Generation: g.Generation,
-				Items: []*messages.AppendItem{{
-					Item: m.id, Tenant: m.named.Tenant, Path: m.named.Path, Part: m.part, Body: m.body,
-				}},
-			})
+		worker := g.Primary
+		if c.cluster.GetClusterVersion() < upgrade.CopyRecord {
+			worker = string(ctx.Runtime().Node())
+		}
+		source := c.sourcesOf(m, worker)[0]
+		m.target, m.replicas, m.tried = g.Volume, g.Members, append(m.tried, source)
+		c.to(ctx, m, moveCopying)
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(worker), messages.WorkerPath), &messages.CopyRecord{
+			Header: &messages.Header{
+				Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
+				BudgetMs: readLimit.Milliseconds(),
+			},
+			Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
+			Volume: g.Volume, Generation: g.Generation, Primary: g.Primary,
+		})
 	}
 }
 
-func (c *Compactor) onAppended(ctx *runtime.Context, r *messages.AppendRecordsReply) {
-	for _, item := range r.Items {
-		m := c.moveOf(item.Item, moveAppending)
-		if m == nil {
-			continue
+// onCopied handles the worker's reply. Only a failure of the source counts against the source.
+func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) {
+	m := c.moveOf(r.Header.GetRequest(), moveCopying)
+	switch {
+	case m == nil || r.Source != m.tried[len(m.tried)-1]:
+	case r.Unread:
+		volume := m.named.Extent.Volume
+		if r.Error.GetCode() == string(model.CodeCorrupt) && whole(c.rows[volume].MemberOn(r.Source)) {
+			ctx.Send(ctx.Runtime().Peer(model.NodeID(r.Source), messages.WorkerPath), &messages.CheckCopy{
+				Volume: volume, Cause: "compaction met damage: " + r.Error.GetMessage(),
+			})
 		}
-		if item.Error != nil || item.Extent.GetBodyBytes() != m.named.Extent.BodyBytes {
-			c.end(ctx, m)
-			continue
-		}
-		m.extent, m.body, m.proven = item.Extent, nil, item.DurableOn
+		c.tryNext(ctx, m)
+	case r.Error != nil || r.Extent.GetVolume() != m.target || r.Extent.GetBodyBytes() != m.named.Extent.BodyBytes:
+		c.end(ctx, m)
+	default:
+		m.extent, m.proven = r.Extent, r.DurableOn
 		c.proceed(ctx, m)
 	}
 }

@@ -18,8 +18,11 @@ const (
 	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
 	moveTimeout = 15 * time.Second
 	stepLimit   = 10 * time.Second
-	// sealedLimit is the timeout of an append to a volume that was sealed meanwhile, which may never reply.
-	sealedLimit = 4 * time.Second
+	// readLimit is how long a worker waits for a source.
+	readLimit = 4 * time.Second
+	// sealedLimit is the timeout of a copy to a volume that was sealed meanwhile, whose primary may never reply. It
+	// leaves time for the report of a silent source.
+	sealedLimit = readLimit + time.Second/2
 	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = 4
@@ -175,15 +178,11 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 	for _, m := range slices.Clone(p.moves) {
 		switch age := now.Sub(m.since); {
 		case m.step == moveWaiting && age < waitLimit:
-		case m.step == moveReading && age < stepLimit:
-			if age >= compactSteps {
-				c.readNext(ctx, m)
-			}
 		case m.step == moveProving && now.Sub(m.began) < moveTimeout:
 			if age >= compactProof {
 				c.prove(ctx, m)
 			}
-		case m.step == moveAppending && age >= sealedLimit && !c.takesWrites(m.target):
+		case m.step == moveCopying && age >= sealedLimit && !c.takesWrites(m.target):
 			c.end(ctx, m)
 		case m.step != moveProving && age < stepLimit:
 		default:

@@ -1,0 +1,105 @@
+package worker
+
+import (
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Limits of the records that a worker copies for compaction. They are twice the master's window, because the master may
+// abandon an order before it ends here.
+const (
+	maxRecordCopies    = 128
+	maxRecordCopyBytes = 128 << 20
+	// recordAppendTimeout frees the place of an order whose primary does not reply.
+	recordAppendTimeout = 10 * time.Second
+)
+
+// recordCopy is a CopyRecord order in progress.
+type recordCopy struct {
+	to    *actor.PID
+	req   *messages.CopyRecord
+	read  bool // and is being appended
+	timer runtime.Timer
+}
+
+// recordDue is the timeout of the read or the append of a record.
+type recordDue struct{ number uint64 }
+
+// copyRecord starts to read a record from its source, which may be this worker. The source verifies the checksums.
+func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyRecord) {
+	bytes := m.Extent.GetBodyBytes()
+	if len(w.records) >= maxRecordCopies || bytes > maxRecordCopyBytes-w.recordBytes {
+		w.refuse(ctx, order{from: to, m: m}, model.Errorf(model.CodeOverloaded, "copy record",
+			"%d records with %d bytes are being copied", len(w.records), w.recordBytes))
+		return
+	}
+	number := ctx.Rand() // replies to requests from before a restart may still arrive
+	timeout := time.Duration(m.Header.GetBudgetMs()) * time.Millisecond
+	w.records[number] = &recordCopy{to: to, req: m, timer: ctx.After(timeout, recordDue{number})}
+	w.recordBytes += bytes
+	ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Source), w.cfg.Path), &messages.ReadExtent{
+		Header: &messages.Header{Request: number}, Extent: m.Extent, To: bytes,
+		WithName: m.Tenant == "",
+	})
+}
+
+// onRecordRead appends the content. The new record carries session 0, which no gateway uses. It becomes live only
+// through the log.
+func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
+	number := r.Header.GetRequest()
+	c := w.records[number]
+	if c == nil || c.read {
+		return
+	}
+	m := c.req
+	switch {
+	case r.Error != nil || uint64(len(r.Body)) != m.Extent.GetBodyBytes():
+		w.endRecord(ctx, number, &messages.CopyRecordReply{Unread: true, Error: r.Error})
+		return
+	case epochOf(m) != w.epoch:
+		w.endRecord(ctx, number, &messages.CopyRecordReply{Error: messages.FromError(model.Errorf(
+			model.CodeStaleEpoch, "copy record", "this worker has accepted epoch %v during the read", w.epoch))})
+		return
+	}
+	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Body: r.Body}
+	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
+		item.Tenant, item.Path, item.Part = r.Tenant, r.Path, r.Part
+	}
+	c.timer.Stop()
+	c.read, c.timer = true, ctx.After(recordAppendTimeout, recordDue{number})
+	primary := ctx.Runtime().Peer(model.NodeID(m.Primary), w.cfg.Path+"/"+stream{m.Volume, m.Generation}.name())
+	ctx.RequestBulk(primary, &messages.AppendRecords{
+		Header: &messages.Header{Request: number}, Volume: m.Volume, Generation: m.Generation,
+		Items: []*messages.AppendItem{item},
+	})
+}
+
+func (w *Worker) onRecordAppended(ctx *runtime.Context, r *messages.AppendRecordsReply) {
+	if number := r.Header.GetRequest(); w.records[number] != nil && len(r.Items) > 0 {
+		item := r.Items[0]
+		w.endRecord(ctx, number,
+			&messages.CopyRecordReply{Error: item.Error, Extent: item.Extent, DurableOn: item.DurableOn})
+	}
+}
+
+func (w *Worker) onRecordDue(ctx *runtime.Context, m recordDue) {
+	if c := w.records[m.number]; c != nil {
+		w.endRecord(ctx, m.number, &messages.CopyRecordReply{Unread: !c.read, Error: messages.FromError(
+			model.Errorf(model.CodeDeadlineExceeded, "copy record", "its read or its append has timed out"))})
+	}
+}
+
+// endRecord completes and sends the reply to an order, and frees its place.
+func (w *Worker) endRecord(ctx *runtime.Context, number uint64, reply *messages.CopyRecordReply) {
+	c := w.records[number]
+	c.timer.Stop()
+	delete(w.records, number)
+	w.recordBytes -= c.req.Extent.GetBodyBytes()
+	reply.Header, reply.Source = messages.ReplyHeader(c.req.Header), c.req.Source
+	ctx.Send(c.to, reply)
+}

@@ -1,0 +1,78 @@
+package worker
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/runtime"
+	"tiercel/messages"
+)
+
+// copying is an order to copy a record to the end of volume 1.
+func (r *rig) copying(e *messages.Extent, source string) *messages.CopyRecord {
+	h := r.header()
+	h.BudgetMs = 1000
+	return &messages.CopyRecord{Header: h, Extent: e, Source: source, Volume: 1, Generation: 1, Primary: workerNode}
+}
+
+func TestCopyRecord_AppendsOnlyAVerifiedRecord(t *testing.T) {
+	r := newRig(t, 1)
+	require.Nil(t, r.open(1, 0).Error)
+	e := r.write(1).Extent
+	reply := ask[*messages.CopyRecordReply](r, workerPath, r.copying(e, workerNode))
+	require.Nil(t, reply.Error)
+	assert.Equal(t, endOf(e), reply.Extent.Offset)
+	assert.Equal(t, []string{workerNode}, reply.DurableOn)
+
+	e.HeaderCrc32C++
+	assert.True(t, ask[*messages.CopyRecordReply](r, workerPath, r.copying(e, workerNode)).Unread)
+	assert.Equal(t, endOf(reply.Extent), r.state().End)
+}
+
+func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
+	r := newRig(t, 2)
+	require.Nil(t, r.open(1, 0).Error)
+	e := r.write(1).Extent
+	var answer func()
+	_, err := r.master.Runtime().SpawnRoot(workerPath, func() runtime.Actor {
+		return actorFunc(func(_ *runtime.Context, msg any) {
+			if m, ok := msg.(*messages.ReadExtent); ok {
+				answer = func() {
+					r.send(workerPath, &messages.ReadExtentReply{Header: m.Header, Body: make([]byte, m.To)})
+				}
+			}
+		})
+	})
+	require.NoError(t, err)
+	reading, late := r.copying(e, "m"), r.copying(e, workerNode)
+	r.send(workerPath, reading)
+	r.term++
+	ask[*messages.ReportVolumesReply](r, workerPath, &messages.ReportVolumes{Header: r.header()})
+	r.world.Run(10 * time.Millisecond)
+	answer()
+	assert.Equal(t, "stale_epoch", ask[*messages.CopyRecordReply](r, workerPath, late).Error.GetCode())
+	r.world.Run(time.Second)
+	assert.Equal(t, endOf(e), r.state().End, "an order of the old master took effect")
+}
+
+func TestCopyRecord_LimitsItsOrdersAndReportsASilentSource(t *testing.T) {
+	for _, c := range []struct{ bytes, fit uint64 }{{1, maxRecordCopies}, {maxRecordCopyBytes / 4, 4}} {
+		r := newRig(t, 3)
+		e := &messages.Extent{BodyBytes: c.bytes}
+		for range 2 { // the timeouts free all places
+			for range c.fit {
+				r.send(workerPath, r.copying(e, "m"))
+			}
+			last := r.request
+			refused := ask[*messages.CopyRecordReply](r, workerPath, r.copying(e, "m"))
+			assert.Equal(t, "overloaded", refused.Error.GetCode())
+			assert.False(t, refused.Unread)
+			r.world.Run(2 * time.Second)
+			timedOut, _ := answerTo[*messages.CopyRecordReply](r, last)
+			assert.True(t, timedOut.GetUnread())
+		}
+	}
+}
