@@ -163,7 +163,8 @@ func (d *dump) copyRecord(ctx *runtime.Context, m *messages.CopyRecord) {
 	d.end += 150
 	reply.DurableOn = []string{"w-1"}
 	reply.Extent = &messages.Extent{
-		Volume: m.Volume, Generation: m.Generation, Offset: d.end - 150, RecordBytes: 150, BodyBytes: m.Extent.BodyBytes,
+		Volume: m.Volume, Generation: m.Generation, Offset: d.end - 150, RecordBytes: 150,
+		BodyBytes: m.Extent.BodyBytes,
 	}
 	to := ctx.Sender()
 	ctx.After(d.appendFor, func(ctx *runtime.Context) { ctx.Send(to, reply) })
