@@ -24,16 +24,13 @@ func TestLog_ASnapshotThatIsBeingInstalledIsNotGivenUp(t *testing.T) {
 			old[m] = func() { m.restoreDisk(disk) }
 		}
 		r.world.Isolate(lagging.node.ID())
-		for range 20 {
-			r.command()
-		}
-		r.world.Run(time.Second)
-		for _, m := range others {
-			m.ask(&messages.WantSnapshot{})
-			r.until("no snapshot", func() bool { _, ok := answerLeader[*messages.SnapshotTaken](m); return ok })
-		}
-		for _, m := range others {
-			m.restart(true) // its memory begins with the snapshot
+		r.world.Run(retainFor)
+		for range 2 { // the second snapshot truncates the log
+			r.commands(20)
+			r.world.Run(time.Second)
+			for _, m := range others {
+				m.takeSnapshot()
+			}
 		}
 		r.command()
 		knows := r.leader()

@@ -33,7 +33,9 @@ func (m *member) catalog(ctx *runtime.Context, msg any) {
 		m.apply(ctx, x)
 	case *messages.RebuildIndex:
 		m.rebuilds++
-		m.index = nil
+		if !m.keepsIndex {
+			m.index = nil
+		}
 		m.load()
 		ctx.Reply(m.standing())
 	case *messages.HurrySnapshot:

@@ -58,13 +58,15 @@ type member struct {
 	node      *sim.Node
 	file      datadir.NodeFile
 	wal       *wal.Log // of the newest life of the log actor
-	snapshots []state  // oldest first
-	every     int64    // SnapshotEveryBytes
+	log       *Log
+	snapshots []state // oldest first
+	every     int64   // SnapshotEveryBytes
 
-	index    *state // what its catalog's index has flushed; nil: it starts from the newest snapshot
-	rows     uint64
-	rebuilds int // RebuildIndex requests
-	installs int // InstallSnapshot requests
+	index      *state // what its catalog's index has flushed; nil: it starts from the newest snapshot
+	rows       uint64
+	keepsIndex bool // RebuildIndex changes nothing
+	rebuilds   int  // RebuildIndex requests
+	installs   int  // InstallSnapshot requests
 
 	now      state
 	behind   bool // loaded, and has applied nothing since
@@ -116,7 +118,7 @@ func (m *member) boot(rt runtime.Runtime) error {
 	}{
 		{messages.NodePath, func() runtime.Actor { return actorFunc(m.owner) }},
 		{messages.CatalogPath, func() runtime.Actor { return actorFunc(m.catalog) }},
-		{messages.LogPath, func() runtime.Actor { return New(m.config(rt)) }},
+		{messages.LogPath, func() runtime.Actor { m.log = New(m.config(rt)); return m.log }},
 	} {
 		if _, err := rt.SpawnRoot(a.path, a.make); err != nil {
 			return err

@@ -1,0 +1,126 @@
+package raftlog
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// flush makes the played index keep its present state over restarts.
+func (m *member) flush() {
+	now := m.now.clone()
+	m.index = &now
+}
+
+func TestLog_ContinuesFromTheCatalogsIndexOrHasItRebuilt(t *testing.T) {
+	snapshots := func(m *member, n int) {
+		for range n {
+			m.rig.commands(40)
+			m.takeSnapshot()
+		}
+		m.rig.world.Run(time.Second)
+	}
+	for name, c := range map[string]struct {
+		after    func(m *member) // the index was flushed
+		rebuilds int
+	}{
+		"above the snapshot":         {func(*member) {}, 0},
+		"below the snapshot":         {func(m *member) { snapshots(m, 1) }, 0},
+		"below the log":              {func(m *member) { snapshots(m, 2) }, 1},
+		"beyond the log":             {func(m *member) { m.index.applied += 1000 }, 1},
+		"at an entry of another log": {func(m *member) { m.index.term += 5 }, 1},
+		"empty":                      {func(m *member) { m.index = &state{conf: &raftpb.ConfState{}} }, 1},
+	} {
+		for who, restart := range map[string]func(*member){
+			"node": func(m *member) { m.restart(true) }, "catalog": (*member).reload,
+		} {
+			t.Run(name+"/"+who, func(t *testing.T) {
+				r := newRig(t, 1, 1, 1)
+				m := r.leader()
+				r.commands(40)
+				m.flush()
+				c.after(m)
+				last := r.commands(40)
+				all := slices.Clone(m.now.proposals)
+				restart(m)
+				r.until("it does not catch up", func() bool { return m.applied(last) })
+				assert.Equal(t, all, m.now.proposals)
+				assert.Equal(t, c.rebuilds, m.rebuilds)
+				r.command()
+			})
+		}
+	}
+}
+
+func TestLog_StopsIfRebuildingTheIndexDoesNotHelp(t *testing.T) {
+	r := newRig(t, 1, 1, 1)
+	m := r.leader()
+	m.flush()
+	m.index.applied += 1000
+	m.keepsIndex = true
+	m.restart(true)
+	r.until("it asks for ever", func() bool { return m.node.Halted() != nil })
+	assert.Equal(t, maxRebuilds, m.rebuilds)
+}
+
+func TestLog_StartsWithTheVotersOfTheIndexAndSendsNoSnapshotWithoutThem(t *testing.T) {
+	r := newRig(t, 1, 2, 1)
+	m, newcomer := r.leader(), r.members[1]
+	r.world.Isolate(newcomer.node.ID())
+	require.Nil(t, m.change([]uint64{1}, []uint64{2}))
+	last := r.commands(40)
+	m.flush()
+	m.restart(true)
+	r.world.HealAll()
+	r.until("the newcomer does not catch up", func() bool { return newcomer.applied(last) })
+	assert.Equal(t, []uint64{2}, newcomer.snapshots[0].conf.Learners, "its snapshot does not list it")
+}
+
+func TestLog_TakesSnapshotsThoughItRestartsOften(t *testing.T) {
+	for rows, want := range map[uint64]bool{0: true, 100 * rowsPerInterval: false} {
+		r := newRig(t, 1, 1, 1, func(m *member) { m.every, m.rows = 5000, rows })
+		for range 20 {
+			r.commands(10)
+			m := r.leader()
+			m.flush()
+			m.restart(true)
+		}
+		assert.Equal(t, want, len(r.members[0].snapshots) > 1, "a snapshot with %d rows", rows)
+	}
+}
+
+func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
+	large := &messages.Command{Kind: &messages.Command_DeleteFile{
+		DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)},
+	}}
+	const window = deliverWindowBytes / model.MaxCommandBytes
+	r := newRig(t, 1, 2, 2)
+	r.proposeMany(1)
+	m := r.leader()
+	before, changes := m.now.applied, m.changes
+	m.mute = true
+	for range 4 {
+		m.ask(&messages.Propose{
+			Header: &messages.Header{}, Commands: slices.Repeat([]*messages.Command{large}, window/2+4),
+		})
+		r.world.Run(2 * time.Second)
+	}
+	assert.LessOrEqual(t, m.now.applied-before, uint64(window+deliverChunkBytes/model.MaxCommandBytes/2),
+		"entries pile up in the catalog's mailbox")
+	refusal, _ := answerLeader[*messages.ProposeReply](m)
+	assert.Equal(t, string(model.CodeOverloaded), refusal.GetError().GetCode(), "proposals are not refused")
+	assert.Equal(t, changes, m.changes)
+
+	m.mute = false
+	m.sayApplied()
+	r.command()
+	assert.Equal(t, m.wal.Last(), m.now.applied)
+}
