@@ -96,3 +96,28 @@ func TestLog_ATermThatAllVotersHaveForgottenIsNotUsedAgain(t *testing.T) {
 	clear(r.meant)
 	require.NotEqual(t, term, r.leader().leading.Term, "two leaders of one term")
 }
+
+// The new leader has truncated the place where the logs part, and its snapshot ends below the former leader's log.
+func TestLog_AVoterGivesUpALogThatAShorterSnapshotContradicts(t *testing.T) {
+	r := newRig(t, 1, 3, 3)
+	r.proposeMany(10)
+	former := r.leader()
+	others := r.others(former)
+	old, common := []disk{others[0].copyDisk(), others[1].copyDisk()}, former.wal.Last()
+	r.proposeMany(200)
+	former.node.Crash(false)
+	for i, m := range others {
+		m.restoreDisk(old[i])
+	}
+	clear(r.meant)
+	leader := r.leader()
+	leader.termStarts = []*messages.TermStart{{Term: leader.leading.Term, Index: common + 1}}
+	for range 2 {
+		r.commands(40)
+		leader.takeSnapshot()
+	}
+	r.until("the log is not truncated", func() bool { return leader.wal.First() > common+1 })
+	former.node.Restart()
+	r.until("it keeps its log", func() bool { return former.file.GaveUpLog != "" })
+	require.Equal(t, common+1, former.file.ReplacedFrom)
+}

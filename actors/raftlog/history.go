@@ -44,6 +44,7 @@ type history struct {
 	restored     string
 	startedAt    uint64             // newest entry that was known to be committed when this node started
 	replaced     bool               // the cluster has other entries in place of some that are committed here
+	replacedBy   string             // the leader whose snapshot has shown that, or ""
 	leaving      map[uint64]*leaver // members that want to give up their logs
 	released     uint64             // the member that this leader allows to give up its log
 	passedLeadAt time.Time          // when this leader last tried to transfer leadership

@@ -178,6 +178,8 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 		l.onSnapshotInstalled(ctx, m)
 	case *messages.SnapshotRefused:
 		l.onSnapshotRefused(m)
+	case *messages.LookupReply:
+		l.onLeaderStatus(ctx, m)
 	case *truncated:
 		l.onTruncated(ctx, m)
 	case *messages.LogMembers:

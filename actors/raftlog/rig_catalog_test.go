@@ -38,6 +38,12 @@ func (m *member) catalog(ctx *runtime.Context, msg any) {
 		}
 		m.load()
 		ctx.Reply(m.standing())
+	case *messages.Lookup:
+		status := &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{TermStarts: m.termStarts}}
+		ctx.Reply(&messages.LookupReply{
+			Header: messages.ReplyHeader(x.Header), Applied: m.now.applied,
+			Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: status}}},
+		})
 	case *messages.HurrySnapshot:
 		m.hurried++
 	case *messages.TakeSnapshot:

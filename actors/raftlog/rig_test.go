@@ -64,9 +64,10 @@ type member struct {
 
 	index      *state // what its catalog's index has flushed; nil: it starts from the newest snapshot
 	rows       uint64
-	keepsIndex bool // RebuildIndex changes nothing
-	rebuilds   int  // RebuildIndex requests
-	installs   int  // InstallSnapshot requests
+	termStarts []*messages.TermStart // of its cluster row
+	keepsIndex bool                  // RebuildIndex changes nothing
+	rebuilds   int                   // RebuildIndex requests
+	installs   int                   // InstallSnapshot requests
 
 	now      state
 	behind   bool // loaded, and has applied nothing since
