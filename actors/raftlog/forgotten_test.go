@@ -105,6 +105,7 @@ func TestLog_AVoterGivesUpALogThatAShorterSnapshotContradicts(t *testing.T) {
 	others := r.others(former)
 	old, common := []disk{others[0].copyDisk(), others[1].copyDisk()}, former.wal.Last()
 	r.proposeMany(200)
+	former.flush()
 	former.node.Crash(false)
 	for i, m := range others {
 		m.restoreDisk(old[i])
