@@ -33,9 +33,17 @@ func (m *member) catalog(ctx *runtime.Context, msg any) {
 		m.apply(ctx, x)
 	case *messages.RebuildIndex:
 		m.rebuilds++
-		m.index = nil
+		if !m.keepsIndex {
+			m.index = nil
+		}
 		m.load()
 		ctx.Reply(m.standing())
+	case *messages.Lookup:
+		status := &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{TermStarts: m.termStarts}}
+		ctx.Reply(&messages.LookupReply{
+			Header: messages.ReplyHeader(x.Header), Applied: m.now.applied,
+			Answers: []*messages.LookupAnswer{{Kind: &messages.LookupAnswer_Status{Status: status}}},
+		})
 	case *messages.HurrySnapshot:
 		m.hurried++
 	case *messages.TakeSnapshot:
