@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"io"
+	"os"
 	"strings"
 	"testing"
 
@@ -151,25 +153,29 @@ func TestJobs_AreListedShownAndSteered(t *testing.T) {
 	assert.Equal(t, cli.ExitFailed, c.run("jobs", "8").status)
 }
 
-func TestDrain_StartsNothingWithoutYesIfTooFewHostsWouldRemain(t *testing.T) {
+func TestDrain_OnATerminalStartsNothingWithoutYesIfTooFewHostsWouldRemain(t *testing.T) {
 	const route = "POST /cluster/workers/n-1/drain"
 	c := newShell(t)
 	started := clienttest.Answer{Status: 202, Body: aJob("running", "0")}
 	c.server.Say(route, said(`{"dry_run":true,"plan":[],"warnings":["tier 1 needs 3 separate hosts"]}`), started)
-	o := c.run("drain", "n-1")
-	assert.Equal(t, cli.ExitFailed, o.status)
-	for _, text := range []string{"not started", "tier 1 needs 3 separate hosts", "Add a node", "--yes"} {
-		assert.Contains(t, o.stderr, text)
+	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
+	require.NoError(t, err)
+	defer terminal.Close()
+	onTerminal := func(args ...string) int {
+		a := &cli.App{Stdout: io.Discard, Stderr: terminal, Environ: c.environ}
+		return a.Run(t.Context(), rootCommand(), args)
 	}
-	assert.Contains(t, c.must("drain", "n-1", "--yes"), "drain 9 of n-1: running")
+	assert.Equal(t, cli.ExitFailed, onTerminal("drain", "n-1"))
+	assert.Equal(t, cli.ExitDone, onTerminal("drain", "n-1", "--yes"))
 
-	c.server.Say(route, said(aPlan), started) // blockers are no shortage
-	assert.Contains(t, c.must("drain", "n-1"), "drain 9 of n-1: running")
+	c.server.Say(route, said(aPlan), started, started) // blockers are no shortage
+	assert.Equal(t, cli.ExitDone, onTerminal("drain", "n-1"))
+	assert.Contains(t, c.must("drain", "n-1"), "drain 9 of n-1: running", "a script")
 	var asked []string
 	for _, a := range c.server.Asked {
 		asked = append(asked, a.Line)
 	}
-	assert.Equal(t, []string{route + "?dry_run=true", route, route + "?dry_run=true", route}, asked)
+	assert.Equal(t, []string{route + "?dry_run=true", route, route + "?dry_run=true", route, route}, asked)
 }
 
 func TestDrain_IsCancelledWithOrWithoutAJob(t *testing.T) {

@@ -58,7 +58,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 	// Values that differ from the defaults, so that a field that nothing sets stays behind.
 	flags := map[string]string{
 		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4",
-		"capacity": "1GiB", "failover": "false",
+		"capacity": "1GiB", "index-cache": "1GiB", "failover": "false",
 		"discovery": "etcd", "discovery-address": "e:5", "discovery-name": "n", "bootstrap": "true",
 		"disk-type":      "ssd",
 		"shutdown-delay": "1s",

@@ -87,7 +87,8 @@ elsewhere. When the worker is empty, 'tiercel workers remove' removes it permane
 --cancel lets it accept new data again; moved copies do not move back.
 
 If too few hosts would remain for the copies of a tier, or for failover, the command says so
-and starts nothing. With --yes it drains anyway, and leaves one copy on each remaining host.`,
+and, on a terminal, starts nothing. With --yes, or in a script, it warns and drains anyway,
+and leaves one copy on each remaining host.`,
 		Example: `  tiercel drain store-2 --dry-run
   tiercel drain store-2 --watch
   tiercel drain store-2 --cancel`,
@@ -98,7 +99,7 @@ and starts nothing. With --yes it drains anyway, and leaves one copy on each rem
 		if dryRun && cancel || (dryRun || cancel) && w.On {
 			return cli.Usagef("only one of --dry-run, --cancel and --watch can be given")
 		}
-		if !cancel && !dryRun && !yes {
+		if !cancel && !dryRun && !yes && cli.IsTerminal(c.Stderr) { // existing scripts continue to work
 			if err := checkRemainingHosts(c, c.Args[0]); err != nil {
 				return err
 			}
