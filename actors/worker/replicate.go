@@ -96,14 +96,17 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	v.checking = false
 	switch {
 	case v.stopped != "" && !v.full:
-	case v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout():
-		v.shared.diskHangs.Store(true)
+	case v.diskOverdue(ctx):
 		v.fail(ctx, "the disk of "+v.self+" does not answer", v.self)
 	case v.lagBytes() > 0 && ctx.Now().Sub(v.progressAt) > pipelineWaits*v.ackTimeout:
 		v.fail(ctx, "a replication pipeline did not respond", "")
 	case v.busy || v.lagBytes() > 0:
 		v.checkSoon(ctx)
 	}
+}
+
+func (v *Volume) diskOverdue(ctx *runtime.Context) bool {
+	return v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout()
 }
 
 func (v *Volume) diskTimeout() time.Duration {

@@ -257,6 +257,7 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 func (v *Volume) stop(ctx *runtime.Context, why, suspect string) {
 	if v.stopped == "" {
 		v.stopped, v.suspect = why, suspect
+		v.shared.diskHangs.Store(v.diskOverdue(ctx)) // also if the primary has noticed the delay first
 		ctx.Send(v.worker, &messages.VolumeStopped{
 			Volume: v.id, Generation: v.generation, Watermark: v.writer.Watermark(), Cause: why, Full: v.full,
 			Node: v.self, Suspect: suspect,
