@@ -134,8 +134,14 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 }
 
 // loneReadIndex returns the read index of the only voter. It covers the commit index that learners may have received,
-// because they serve reads. That index is ahead of l.committed while Raft returns a large commit in pieces.
-func (l *Log) loneReadIndex() uint64 { return max(l.committed, l.state.GetCommit()) }
+// because they serve reads. That index is ahead of l.committed while a change of the voters waits for the disk, which
+// may be full. So without learners, reads do not wait for it.
+func (l *Log) loneReadIndex() uint64 {
+	if len(l.conf.GetLearners()) == 0 {
+		return l.committed
+	}
+	return max(l.committed, l.state.GetCommit())
+}
 
 // handle has one line for each kind of message.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
