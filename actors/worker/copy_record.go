@@ -15,8 +15,8 @@ import (
 const (
 	maxRecordCopies    = 128
 	maxRecordCopyBytes = 128 << 20
-	// recordAppendTimeout frees the place of an order whose primary does not reply.
-	recordAppendTimeout = 10 * time.Second
+	// recordStepTimeout frees the place of an order whose source or primary does not reply.
+	recordStepTimeout = 10 * time.Second
 )
 
 // recordCopy is a CopyRecord order in progress.
@@ -39,7 +39,7 @@ func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.Cop
 		return
 	}
 	number := ctx.Rand() // replies to requests from before a restart may still arrive
-	timeout := time.Duration(m.Header.GetBudgetMs()) * time.Millisecond
+	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout)
 	w.records[number] = &recordCopy{to: to, req: m, timer: ctx.After(timeout, recordDue{number})}
 	w.recordBytes += bytes
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Source), w.cfg.Path), &messages.ReadExtent{
@@ -71,7 +71,7 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 		item.Tenant, item.Path, item.Part = r.Tenant, r.Path, r.Part
 	}
 	c.timer.Stop()
-	c.read, c.timer = true, ctx.After(recordAppendTimeout, recordDue{number})
+	c.read, c.timer = true, ctx.After(recordStepTimeout, recordDue{number})
 	primary := ctx.Runtime().Peer(model.NodeID(m.Primary), w.cfg.Path+"/"+stream{m.Volume, m.Generation}.name())
 	ctx.RequestBulk(primary, &messages.AppendRecords{
 		Header: &messages.Header{Request: number}, Volume: m.Volume, Generation: m.Generation,

@@ -76,3 +76,13 @@ func TestCopyRecord_LimitsItsOrdersAndReportsASilentSource(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyRecord_EndsWhateverBudgetTheOrderNames(t *testing.T) {
+	r := newRig(t, 4)
+	order := r.copying(&messages.Extent{BodyBytes: maxRecordCopyBytes}, "m")
+	order.Header.BudgetMs = time.Hour.Milliseconds()
+	r.send(workerPath, order)
+	r.world.Run(recordStepTimeout + time.Second)
+	reply, _ := answerTo[*messages.CopyRecordReply](r, order.Header.Request)
+	assert.True(t, reply.GetUnread(), "the order still blocks all others")
+}
