@@ -48,8 +48,8 @@ const (
 	fullDiskRetry       = 250 * time.Millisecond
 )
 
-// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at most
-// one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
+// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at
+// most one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
 type Log struct {
 	cfg     Config
 	wal     *wal.Log
@@ -134,8 +134,14 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 }
 
 // loneReadIndex returns the read index of the only voter. It covers the commit index that learners may have received,
-// because they serve reads. That index is ahead of l.committed while Raft returns a large commit in pieces.
-func (l *Log) loneReadIndex() uint64 { return max(l.committed, l.state.GetCommit()) }
+// because they serve reads. That index is ahead of l.committed while a change of the voters waits for the disk, which
+// may be full. So without learners, reads do not wait for it.
+func (l *Log) loneReadIndex() uint64 {
+	if len(l.conf.GetLearners()) == 0 {
+		return l.committed
+	}
+	return max(l.committed, l.state.GetCommit())
+}
 
 // handle has one line for each kind of message.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
