@@ -100,7 +100,7 @@ func notInLog(m *messages.CatalogLoaded) string {
 // arrived, and a catalog that restarts loses the request.
 const maxRebuilds = 3
 
-// rebuildIndex makes the catalog start again from its newest snapshot. It gets no entries until its next report.
+// rebuildIndex tells the catalog to reload its newest snapshot. It gets no entries until its next report.
 func (l *Log) rebuildIndex(ctx *runtime.Context, cause string) {
 	l.attached = false
 	if l.rebuilds++; l.rebuilds > maxRebuilds {

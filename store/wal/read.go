@@ -102,7 +102,7 @@ func (s *span) read(file vfs.File) ([]Entry, error) {
 	if err := vfs.ReadFull(file, p, s.offset); err != nil {
 		return nil, files.Unavailable(err, "read log", "%s cannot be read at byte %d", s.segment.path(), s.offset)
 	}
-	var entries []Entry
+	entries := make([]Entry, 0, s.last-s.first+1)
 	for at := 0; at < len(p); {
 		var f frame
 		n, err := frameLength(p[at:])
