@@ -157,8 +157,14 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		err := model.Errorf(model.CodeStaleEpoch, "install snapshot",
 			"the master's log continues at entry %d without the entries committed here, up to entry %d of term %d",
 			from, c.cat.Applied(), c.term)
-		ctx.Send(ctx.Runtime().Local(messages.LogPath),
-			&messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from, Error: messages.FromError(err)})
+		// The snapshot must not stay: recovery.GiveUpLog finds the replaced changes by the newest one.
+		fs, index := ctx.Runtime().FS(), f.req.Index
+		ctx.Offload(func() any {
+			if err := snapshot.Remove(fs, index); err != nil {
+				return &messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)}
+			}
+			return &messages.SnapshotInstalled{Index: index, ReplacedFrom: from, Error: messages.FromError(err)}
+		})
 		return
 	}
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {

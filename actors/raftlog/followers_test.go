@@ -41,6 +41,7 @@ func withLagging(t *testing.T, seed uint64) (r *rig, lagging *member) {
 		r.commands(100)
 		for _, m := range r.others(lagging) {
 			require.LessOrEqual(t, m.inMemory(), uint64(rigMemoryBytes/entryMemoryBytes+1), "memory is not bounded")
+			m.flush()
 			m.restart(true)
 		}
 	}

@@ -105,11 +105,10 @@ func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T
 			m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
 		}
 		r.command()
-		for range 20 {
-			for range 2 {
-				m.reload()
-				r.world.Run(time.Duration(r.world.Rand().IntN(1000)) * time.Microsecond)
-			}
+		for range 5 {
+			m.reload()
+			r.until("no second piece is read", func() bool { return m.log.reading && !m.behind })
+			m.reload()
 			last := m.propose()
 			require.True(t, r.world.RunUntil(func() bool { return m.applied(last) }, time.Second),
 				"seed %d: it is not fed any more", seed)

@@ -83,3 +83,12 @@ func Adopt(fsys vfs.FS, index uint64) error {
 	}
 	return files.SyncDir(fsys, op, files.SnapshotsDir)
 }
+
+// Remove durably deletes one snapshot.
+func Remove(fsys vfs.FS, index uint64) error {
+	const op = "remove snapshot"
+	if err := files.IgnoreMissing(fsys.Remove(fileName(index))); err != nil {
+		return files.Unavailable(err, op, "%s cannot be removed", fileName(index))
+	}
+	return files.SyncDir(fsys, op, files.SnapshotsDir)
+}
