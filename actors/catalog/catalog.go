@@ -135,8 +135,6 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.onPieceWritten(ctx, m)
 	case *installed:
 		c.onInstalled(ctx, m)
-	case *messages.SnapshotInstalled: // from onInstalled
-		ctx.Send(ctx.Runtime().Local(messages.LogPath), m)
 	case *actor.Restarting, *actor.Stopping:
 		c.ended = true
 		c.unload()

@@ -38,8 +38,9 @@ type pieceWritten struct {
 }
 
 type installed struct {
-	number uint64
-	state  *loaded
+	number  uint64
+	state   *loaded
+	adopted bool // the snapshot is in snapshots/
 }
 
 // onInstallSnapshot starts to fetch a snapshot, unless the catalog has already applied its index.
@@ -125,12 +126,9 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 		return
 	}
 	f.busy = true
-	fs, req, log, loader := ctx.Runtime().FS(), f.req, ctx.Log(), c.loader
+	req, log, loader := f.req, ctx.Log(), c.loader
 	ctx.Offload(func() any {
-		if err := snapshot.Adopt(fs, req.Index); err != nil {
-			return &installed{number: m.number, state: &loaded{err: err}}
-		}
-		l := loader.build(req.Index)
+		l := loader.build(snapshot.NewPiecesReader, req.Index)
 		if l.err == nil && (l.meta.Term != req.Term) {
 			l.err = model.Errorf(model.CodeCorrupt, "install snapshot", "it is of term %d, not %d",
 				l.meta.Term, req.Term)
@@ -142,14 +140,11 @@ func (c *Catalog) onPieceWritten(ctx *runtime.Context, m *pieceWritten) {
 	})
 }
 
-// onInstalled replaces the catalog's state with the verified snapshot.
+// onInstalled adopts a verified snapshot, and then replaces the catalog's state with it. A snapshot that contradicts
+// the entries applied here is never adopted: recovery.GiveUpLog finds the replaced changes by the newest snapshot.
 func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
-	defer func() {
-		if m.state.ix != c.ix {
-			discard(ctx, m.state.ix)
-		}
-	}()
-	f := c.fetch
+	f, unused := c.fetch, m.state.ix
+	defer func() { discard(ctx, unused) }()
 	if f == nil || m.number != f.number {
 		return
 	}
@@ -157,22 +152,26 @@ func (c *Catalog) onInstalled(ctx *runtime.Context, m *installed) {
 		c.installFailed(ctx, m.state.err)
 		return
 	}
-	c.fetch = nil
-	if from := c.replacedFrom(m.state); from != 0 {
+	if from := c.replacedFrom(m.state); from != 0 && !m.adopted {
+		c.fetch = nil
 		err := model.Errorf(model.CodeStaleEpoch, "install snapshot",
 			"the master's log continues at entry %d without the entries committed here, up to entry %d of term %d",
 			from, c.cat.Applied(), c.term)
-		// The snapshot must not stay: recovery.GiveUpLog finds the replaced changes by the newest one.
-		fs, index := ctx.Runtime().FS(), f.req.Index
+		ctx.Send(ctx.Runtime().Local(messages.LogPath),
+			&messages.SnapshotInstalled{Index: f.req.Index, ReplacedFrom: from, Error: messages.FromError(err)})
+		return
+	}
+	if fs, index := ctx.Runtime().FS(), f.req.Index; !m.adopted {
+		unused = nil
 		ctx.Offload(func() any {
-			if err := snapshot.Remove(fs, index); err != nil {
-				return &messages.SnapshotInstalled{Index: index, Error: messages.FromError(err)}
-			}
-			return &messages.SnapshotInstalled{Index: index, ReplacedFrom: from, Error: messages.FromError(err)}
+			m.adopted, m.state.err = true, snapshot.Adopt(fs, index)
+			return m
 		})
 		return
 	}
+	c.fetch = nil
 	if c.cat == nil || c.cat.Applied() < m.state.meta.Index {
+		unused = nil
 		c.takeOver(ctx, m.state)
 		ctx.Log().Info("the state of the master was installed", "index", m.state.meta.Index, "from", f.req.Node)
 	}

@@ -18,6 +18,7 @@ import (
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
 )
 
 // loaded is a verified state.
@@ -94,7 +95,7 @@ func (l loader) newest(rebuild error) *loaded {
 	}
 	var first error
 	for _, index := range slices.Backward(snapshots) {
-		if state = l.build(index); state.err == nil {
+		if state = l.build(snapshot.NewReader, index); state.err == nil {
 			return state
 		}
 		l.log.Error("a catalog snapshot cannot be loaded; trying the one before it", "index", index, "error", state.err)
@@ -135,10 +136,10 @@ func (l loader) reopen(ix kv.Stored, stored []byte, newest uint64) (*loaded, err
 const progressEvery = 5 * time.Second
 
 // build creates an index from a snapshot. The index becomes complete only in takeOver, so a crash leaves nothing.
-func (l loader) build(index uint64) *loaded {
+func (l loader) build(open func(vfs.FS, uint64, func([]kv.Pair) error) *snapshot.Reader, index uint64) *loaded {
 	state := &loaded{conf: &raftpb.ConfState{}}
 	state.err = l.indexes.Create(func(ix kv.Stored) (err error) {
-		r := snapshot.NewReader(l.rt.FS(), index, func(pairs []kv.Pair) error {
+		r := open(l.rt.FS(), index, func(pairs []kv.Pair) error {
 			ix.Load(pairs)
 			return nil
 		})

@@ -49,8 +49,6 @@ type stepDone struct {
 
 type stepDue struct{ snap *snapshotting }
 
-var errOvertaken = model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile")
-
 func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 	if c.cat == nil || c.snap != nil || c.cat.Applied() <= c.meta.Index {
 		ctx.Reply(&messages.SnapshotTaken{Error: messages.FromError(
@@ -78,7 +76,7 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 		return
 	}
 	if c.meta.Index > s.meta.Index { // the walk has ended with its index
-		c.finish(ctx, errOvertaken)
+		c.finish(ctx, model.Errorf(model.CodeUnavailable, "snapshot", "a newer one was installed meanwhile"))
 		return
 	}
 	rt, began, bytes := ctx.Runtime(), ctx.Now(), c.cfg.ChunkBytes
@@ -112,10 +110,7 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 	switch {
 	case s != c.snap:
 		return
-	case c.meta.Index > s.meta.Index:
-		c.finish(ctx, errOvertaken)
-		return
-	case m.err != nil || s.verified:
+	case c.meta.Index <= s.meta.Index && (m.err != nil || s.verified):
 		c.finish(ctx, m.err)
 		return
 	}

@@ -84,11 +84,7 @@ func Adopt(fsys vfs.FS, index uint64) error {
 	return files.SyncDir(fsys, op, files.SnapshotsDir)
 }
 
-// Remove durably deletes one snapshot.
-func Remove(fsys vfs.FS, index uint64) error {
-	const op = "remove snapshot"
-	if err := files.IgnoreMissing(fsys.Remove(fileName(index))); err != nil {
-		return files.Unavailable(err, op, "%s cannot be removed", fileName(index))
-	}
-	return files.SyncDir(fsys, op, files.SnapshotsDir)
+// NewPiecesReader is NewReader for the file that WritePiece has written.
+func NewPiecesReader(fsys vfs.FS, index uint64, fn func([]kv.Pair) error) *Reader {
+	return &Reader{fs: fsys, name: fetchedName(index), index: index, fn: fn}
 }
