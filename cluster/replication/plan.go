@@ -89,6 +89,16 @@ func newPlanner(in Input) *planner {
 // canHold reports whether a worker can hold copies in the long run, even if it takes none now.
 func canHold(w *Worker) bool { return present(w.State) && !w.Draining }
 
+// Limits returns how many copies one worker, and all workers together, may receive concurrently. The total of a large
+// cluster leaves a quarter of the slots free, so that a plan finds a target quickly and can choose among several.
+func Limits(workers []Worker) (perWorker, total int) {
+	holders := 0
+	for i := range workers {
+		holders += one(canHold(&workers[i]))
+	}
+	return 2, max(32, holders*3/2)
+}
+
 // room reports whether a worker may receive another copy now.
 func (p *planner) room(node string) bool {
 	return (p.in.PerWorker <= 0 || p.incoming[node] < p.in.PerWorker) && (p.in.Total <= 0 || p.total < p.in.Total)

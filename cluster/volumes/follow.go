@@ -7,9 +7,9 @@ import (
 	"tiercel/cluster/placement"
 )
 
-// maxOpen is the most volumes that a tier has open, however many workers there are: each
-// write looks at all of them.
-const maxOpen = 32
+// maxOpen returns the most volumes that a tier has open. With one for every four workers, the copies of the three tiers
+// can cover all workers. The upper bound exists because each write looks at all open volumes of its tier.
+func maxOpen(workers int) int { return min(max(32, workers/4), 256) }
 
 // follow lets the open volumes follow the workers:
 //
@@ -126,7 +126,7 @@ func (p *planner) fill(t model.Tier, plan *tierPlan) {
 		leads[o.replicas[0]] = true
 	}
 	for _, lead := range plan.leaders {
-		if !leads[lead] && n < maxOpen && p.create(t, lead, plan.best) {
+		if !leads[lead] && n < maxOpen(p.present) && p.create(t, lead, plan.best) {
 			n++
 		}
 	}

@@ -75,9 +75,6 @@ const (
 	verifiedTicks = 5
 	// orderAgain is the timeout after which an unanswered order is repeated.
 	orderAgain = 10 * time.Second
-	// copiesPerWorker and copiesInAll bound the copies in progress.
-	copiesPerWorker = 2
-	copiesInAll     = 32
 	// decisionTimeout is how long a command is waited for before the step is taken again.
 	decisionTimeout = 5 * time.Second
 )
@@ -224,7 +221,6 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),
 		JustVerified: make(map[replication.Copy]bool, len(r.verified)),
-		PerWorker:    copiesPerWorker, Total: copiesInAll,
 	}
 	for key := range r.copies {
 		in.Settling[key] = true
@@ -246,6 +242,7 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		}
 		in.Workers = append(in.Workers, w)
 	}
+	in.PerWorker, in.Total = replication.Limits(in.Workers)
 	return in
 }
 

@@ -79,23 +79,19 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 func (k *Keeper) requestReports(ctx *runtime.Context) {
 	k.round.expected, k.round.reports, k.round.skipped =
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
-	req := &messages.ReportVolumes{Header: k.header()}
-	req.Header.Request = k.round.number
-	holders, asked := make(map[string]bool), 0
+	header := k.header()
+	header.Request = k.round.number
+	held, asked := make(map[string][]uint64), 0
 	for _, row := range k.round.rows {
-		req.Volumes = append(req.Volumes, row.Id)
 		for _, m := range row.Members {
-			holders[m.Node], k.replicaGens[replicaKey{row.Id, m.Node}] = true, m.ReplicaGen
+			held[m.Node], k.replicaGens[replicaKey{row.Id, m.Node}] = append(held[m.Node], row.Id), m.ReplicaGen
 		}
-	}
-	if len(req.Volumes) == 0 {
-		req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
 	}
 	for i, node := range k.Nodes {
 		if k.Rows[i].State == messages.WorkerState_LEFT {
 			continue
 		}
-		if !holders[node] && k.reportedRecently(ctx, node) {
+		if held[node] == nil && k.reportedRecently(ctx, node) {
 			k.round.skipped[node] = true
 			continue
 		}
@@ -103,6 +99,10 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			k.round.expected[node] = true
 		}
 		asked++
+		req := &messages.ReportVolumes{Header: header, Volumes: held[node]}
+		if req.Volumes == nil {
+			req.Volumes = []uint64{0} // no volume has this id: only the capacity is wanted
+		}
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), req)
 	}
 	if asked == 0 {
