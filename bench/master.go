@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,6 +53,8 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags.DurationVar(&o.Interval, "interval", 30*time.Second, "of the workers' heartbeats, in virtual time")
 	flags.IntVar(&o.Killed, "killed", 20, "workers that fall silent")
 	flags.StringVar(&profiles, "profile", "", "`directory` for CPU profiles, two for each size: joining, then everyday")
+	volumes := flags.Int("volumes", 0, "measure idle master, status and failover with this many sealed volumes instead")
+	repair := flags.Int("repair", 0, "measure the repair of a lost worker with this many `copies` of 1 GiB instead")
 	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
 	}
@@ -62,6 +65,9 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 		o.Measuring = func(part string) func() {
 			return profile(filepath.Join(profiles, fmt.Sprintf("%d-%s.pprof", o.Workers, part)))
 		}
+	}
+	if *volumes > 0 || *repair > 0 {
+		return masterWithVolumes(w, &o, workers, *volumes, *repair)
 	}
 	var all []master.Result
 	var failed error
@@ -85,6 +91,34 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	}
 	fmt.Fprintf(w, "%s\n", machine())
 	return errors.Join(failed, master.Write(w, all))
+}
+
+// masterWithVolumes prints one row for each size of cluster: about repair if copies is not 0, else about volumes.
+func masterWithVolumes(w io.Writer, o *master.Options, workers sizes, volumes, copies int) error {
+	if slices.Min(workers) < 4 {
+		return fmt.Errorf("%w: volumes need at least 4 workers", errUsage)
+	}
+	head := master.VolumesHead
+	if copies > 0 {
+		head = "| workers | repair of a lost worker, virtual time |\n|--:|--:|"
+	}
+	fmt.Fprintf(w, "%s\n%s\n", machine(), head)
+	for _, o.Workers = range workers {
+		var row any
+		var err error
+		if copies > 0 {
+			var took time.Duration
+			took, err = master.RunRepair(*o, copies)
+			row = fmt.Sprintf("| %d | %v |", o.Workers, took)
+		} else {
+			row, err = master.RunVolumes(*o, volumes)
+		}
+		if err != nil {
+			return fmt.Errorf("%d workers: %w", o.Workers, err)
+		}
+		fmt.Fprintln(w, row)
+	}
+	return nil
 }
 
 // profile writes a CPU profile until done is called.

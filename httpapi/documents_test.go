@@ -139,10 +139,10 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 			Cluster: &messages.ClusterRow{
 				ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1", MasterSinceUnixMs: 1772600767089,
 			},
-			Totals:      []*messages.TenantRow{{UsedBytes: 100, Files: 3}},
-			Volumes:     []*messages.VolumeRow{{CommittedEnd: 150, Members: make([]*messages.VolumeMember, 2)}},
-			Workers:     []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}},
-			WorkerNodes: []string{"n-1"}, Ready: true,
+			Totals:       []*messages.TenantRow{{UsedBytes: 100, Files: 3}},
+			VolumeTotals: &messages.VolumeTotals{RawBytes: 300},
+			Workers:      []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}},
+			WorkerNodes:  []string{"n-1"}, Ready: true,
 			Capacity: []*messages.CapacityReport{
 				{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, DiskType: "nvme"},
 			},

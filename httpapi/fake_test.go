@@ -326,7 +326,7 @@ func (g *fakeGateway) Retier(_ context.Context, req *model.RetierRequest) (*mode
 	return g.onRetier(req)
 }
 
-func (g *fakeGateway) Status(context.Context) (*messages.ClusterStatusReply, error) {
+func (g *fakeGateway) Status(context.Context, ...string) (*messages.ClusterStatusReply, error) {
 	if g.status == nil {
 		return nil, errNoMaster
 	}

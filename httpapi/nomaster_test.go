@@ -29,7 +29,8 @@ func withoutMaster(t *testing.T) *world {
 			Volumes: []*messages.VolumeRow{
 				{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}},
 			},
-			Warnings: warning.Other.Each("this node hears 1 of the 3 voters"),
+			VolumeTotals: &messages.VolumeTotals{ByWorker: []uint64{0, 1}},
+			Warnings:     warning.Other.Each("this node hears 1 of the 3 voters"),
 			Jobs: []*messages.JobRow{
 				{Id: 4, Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING},
 				{Id: 5, Kind: messages.JobKind_DRAIN, State: messages.JobState_DONE},

@@ -2633,10 +2633,12 @@ func (x *ReadLinkReply) GetAway() []string {
 }
 
 type ClusterStatus struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Header          *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	OpenVolumesOnly bool                   `protobuf:"varint,2,opt,name=open_volumes_only,json=openVolumesOnly,proto3" json:"open_volumes_only,omitempty"` // leaves the rows of sealed volumes out
-	Events          *EventQuery            `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"`                                            // asks for events instead. An older master ignores it, and has none
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Without select, the reply has the open volumes, or else all volumes, which only older nodes ask for.
+	OpenVolumesOnly bool             `protobuf:"varint,2,opt,name=open_volumes_only,json=openVolumesOnly,proto3" json:"open_volumes_only,omitempty"`
+	Select          *VolumeSelection `protobuf:"bytes,3,opt,name=select,proto3" json:"select,omitempty"`  // an older master ignores it
+	Events          *EventQuery      `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"` // asks for events instead. An older master ignores it, and has none
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2685,9 +2687,268 @@ func (x *ClusterStatus) GetOpenVolumesOnly() bool {
 	return false
 }
 
+func (x *ClusterStatus) GetSelect() *VolumeSelection {
+	if x != nil {
+		return x.Select
+	}
+	return nil
+}
+
 func (x *ClusterStatus) GetEvents() *EventQuery {
 	if x != nil {
 		return x.Events
+	}
+	return nil
+}
+
+// The volume rows that a status carries. Empty: none.
+type VolumeSelection struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	OnNodes       []string               `protobuf:"bytes,1,rep,name=on_nodes,json=onNodes,proto3" json:"on_nodes,omitempty"`                // those with a member on one of these workers
+	ChangedSince  *VolumeCursor          `protobuf:"bytes,2,opt,name=changed_since,json=changedSince,proto3" json:"changed_since,omitempty"` // instead: one page of the change feed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeSelection) Reset() {
+	*x = VolumeSelection{}
+	mi := &file_messages_actors_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeSelection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeSelection) ProtoMessage() {}
+
+func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeSelection.ProtoReflect.Descriptor instead.
+func (*VolumeSelection) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *VolumeSelection) GetOnNodes() []string {
+	if x != nil {
+		return x.OnNodes
+	}
+	return nil
+}
+
+func (x *VolumeSelection) GetChangedSince() *VolumeCursor {
+	if x != nil {
+		return x.ChangedSince
+	}
+	return nil
+}
+
+// A position in the change feed of volume rows. Empty: the reader has no rows.
+type VolumeCursor struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`                       // the reader has all changes up to this log index
+	CopiedTo      uint64                 `protobuf:"varint,2,opt,name=copied_to,json=copiedTo,proto3" json:"copied_to,omitempty"` // it is still copying all rows, and has those up to this id; 0: it is not
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeCursor) Reset() {
+	*x = VolumeCursor{}
+	mi := &file_messages_actors_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeCursor) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeCursor) ProtoMessage() {}
+
+func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeCursor.ProtoReflect.Descriptor instead.
+func (*VolumeCursor) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *VolumeCursor) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *VolumeCursor) GetCopiedTo() uint64 {
+	if x != nil {
+		return x.CopiedTo
+	}
+	return 0
+}
+
+// Describes the volumes of a status as a page of the change feed.
+type VolumeChanges struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Continues     bool                   `protobuf:"varint,1,opt,name=continues,proto3" json:"continues,omitempty"` // false: the reader must first discard its rows
+	Dropped       []uint64               `protobuf:"varint,2,rep,packed,name=dropped,proto3" json:"dropped,omitempty"`
+	Next          *VolumeCursor          `protobuf:"bytes,3,opt,name=next,proto3" json:"next,omitempty"`
+	More          bool                   `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"` // the reader has not caught up yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeChanges) Reset() {
+	*x = VolumeChanges{}
+	mi := &file_messages_actors_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeChanges) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeChanges) ProtoMessage() {}
+
+func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeChanges.ProtoReflect.Descriptor instead.
+func (*VolumeChanges) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *VolumeChanges) GetContinues() bool {
+	if x != nil {
+		return x.Continues
+	}
+	return false
+}
+
+func (x *VolumeChanges) GetDropped() []uint64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
+}
+
+func (x *VolumeChanges) GetNext() *VolumeCursor {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *VolumeChanges) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+// Sums over all volumes.
+type VolumeTotals struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Classes          []*VolumeTotals_Class  `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`                                            // that have a volume
+	RawBytes         int64                  `protobuf:"varint,2,opt,name=raw_bytes,json=rawBytes,proto3" json:"raw_bytes,omitempty"`                         // of all copies
+	UnverifiedCopies int64                  `protobuf:"varint,3,opt,name=unverified_copies,json=unverifiedCopies,proto3" json:"unverified_copies,omitempty"` // without retiring volumes
+	AwaitScan        int64                  `protobuf:"varint,4,opt,name=await_scan,json=awaitScan,proto3" json:"await_scan,omitempty"`                      // volumes that may hold records newer than a recovered catalog
+	ByWorker         []uint64               `protobuf:"varint,5,rep,packed,name=by_worker,json=byWorker,proto3" json:"by_worker,omitempty"`                  // number of volumes, parallel to worker_nodes
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *VolumeTotals) Reset() {
+	*x = VolumeTotals{}
+	mi := &file_messages_actors_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTotals) ProtoMessage() {}
+
+func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTotals.ProtoReflect.Descriptor instead.
+func (*VolumeTotals) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *VolumeTotals) GetClasses() []*VolumeTotals_Class {
+	if x != nil {
+		return x.Classes
+	}
+	return nil
+}
+
+func (x *VolumeTotals) GetRawBytes() int64 {
+	if x != nil {
+		return x.RawBytes
+	}
+	return 0
+}
+
+func (x *VolumeTotals) GetUnverifiedCopies() int64 {
+	if x != nil {
+		return x.UnverifiedCopies
+	}
+	return 0
+}
+
+func (x *VolumeTotals) GetAwaitScan() int64 {
+	if x != nil {
+		return x.AwaitScan
+	}
+	return 0
+}
+
+func (x *VolumeTotals) GetByWorker() []uint64 {
+	if x != nil {
+		return x.ByWorker
 	}
 	return nil
 }
@@ -2714,6 +2975,8 @@ type ClusterStatusReply struct {
 	ConfState     []byte                 `protobuf:"bytes,18,opt,name=conf_state,json=confState,proto3" json:"conf_state,omitempty"` // raftpb.ConfState at applied
 	Jobs          []*JobRow              `protobuf:"bytes,20,rep,name=jobs,proto3" json:"jobs,omitempty"`                            // that have not ended, and the newest that have
 	Tiers         []*TierUse             `protobuf:"bytes,21,rep,name=tiers,proto3" json:"tiers,omitempty"`
+	VolumeTotals  *VolumeTotals          `protobuf:"bytes,22,opt,name=volume_totals,json=volumeTotals,proto3" json:"volume_totals,omitempty"`
+	Changes       *VolumeChanges         `protobuf:"bytes,23,opt,name=changes,proto3" json:"changes,omitempty"`
 	License       *LicenseInfo           `protobuf:"bytes,55,opt,name=license,proto3" json:"license,omitempty"`                                     // added by the edge, for display
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
 	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
@@ -2726,7 +2989,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +3001,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[32]
+	mi := &file_messages_actors_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +3014,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{32}
+	return file_messages_actors_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -2894,6 +3157,20 @@ func (x *ClusterStatusReply) GetTiers() []*TierUse {
 	return nil
 }
 
+func (x *ClusterStatusReply) GetVolumeTotals() *VolumeTotals {
+	if x != nil {
+		return x.VolumeTotals
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetChanges() *VolumeChanges {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
 func (x *ClusterStatusReply) GetLicense() *LicenseInfo {
 	if x != nil {
 		return x.License
@@ -2946,7 +3223,7 @@ type ReadHistory struct {
 
 func (x *ReadHistory) Reset() {
 	*x = ReadHistory{}
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3235,7 @@ func (x *ReadHistory) String() string {
 func (*ReadHistory) ProtoMessage() {}
 
 func (x *ReadHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[33]
+	mi := &file_messages_actors_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3248,7 @@ func (x *ReadHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadHistory.ProtoReflect.Descriptor instead.
 func (*ReadHistory) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{33}
+	return file_messages_actors_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReadHistory) GetHeader() *Header {
@@ -2991,7 +3268,7 @@ type ReadHistoryReply struct {
 
 func (x *ReadHistoryReply) Reset() {
 	*x = ReadHistoryReply{}
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3003,7 +3280,7 @@ func (x *ReadHistoryReply) String() string {
 func (*ReadHistoryReply) ProtoMessage() {}
 
 func (x *ReadHistoryReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[34]
+	mi := &file_messages_actors_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3016,7 +3293,7 @@ func (x *ReadHistoryReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadHistoryReply.ProtoReflect.Descriptor instead.
 func (*ReadHistoryReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{34}
+	return file_messages_actors_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReadHistoryReply) GetHeader() *Header {
@@ -3043,7 +3320,7 @@ type DescribeActors struct {
 
 func (x *DescribeActors) Reset() {
 	*x = DescribeActors{}
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3332,7 @@ func (x *DescribeActors) String() string {
 func (*DescribeActors) ProtoMessage() {}
 
 func (x *DescribeActors) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[35]
+	mi := &file_messages_actors_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3345,7 @@ func (x *DescribeActors) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeActors.ProtoReflect.Descriptor instead.
 func (*DescribeActors) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{35}
+	return file_messages_actors_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DescribeActors) GetHeader() *Header {
@@ -3088,7 +3365,7 @@ type DescribeActorsReply struct {
 
 func (x *DescribeActorsReply) Reset() {
 	*x = DescribeActorsReply{}
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3377,7 @@ func (x *DescribeActorsReply) String() string {
 func (*DescribeActorsReply) ProtoMessage() {}
 
 func (x *DescribeActorsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[36]
+	mi := &file_messages_actors_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3390,7 @@ func (x *DescribeActorsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeActorsReply.ProtoReflect.Descriptor instead.
 func (*DescribeActorsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{36}
+	return file_messages_actors_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DescribeActorsReply) GetHeader() *Header {
@@ -3141,7 +3418,7 @@ type ActorInfo struct {
 
 func (x *ActorInfo) Reset() {
 	*x = ActorInfo{}
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3153,7 +3430,7 @@ func (x *ActorInfo) String() string {
 func (*ActorInfo) ProtoMessage() {}
 
 func (x *ActorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[37]
+	mi := &file_messages_actors_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3166,7 +3443,7 @@ func (x *ActorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActorInfo.ProtoReflect.Descriptor instead.
 func (*ActorInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{37}
+	return file_messages_actors_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ActorInfo) GetPath() string {
@@ -3202,7 +3479,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3491,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[38]
+	mi := &file_messages_actors_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3504,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{38}
+	return file_messages_actors_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -3262,7 +3539,7 @@ type Begin struct {
 
 func (x *Begin) Reset() {
 	*x = Begin{}
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3274,7 +3551,7 @@ func (x *Begin) String() string {
 func (*Begin) ProtoMessage() {}
 
 func (x *Begin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[39]
+	mi := &file_messages_actors_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3287,7 +3564,7 @@ func (x *Begin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Begin.ProtoReflect.Descriptor instead.
 func (*Begin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{39}
+	return file_messages_actors_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Begin) GetHeader() *Header {
@@ -3332,7 +3609,7 @@ type BeginItem struct {
 
 func (x *BeginItem) Reset() {
 	*x = BeginItem{}
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3344,7 +3621,7 @@ func (x *BeginItem) String() string {
 func (*BeginItem) ProtoMessage() {}
 
 func (x *BeginItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[40]
+	mi := &file_messages_actors_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3357,7 +3634,7 @@ func (x *BeginItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginItem.ProtoReflect.Descriptor instead.
 func (*BeginItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{40}
+	return file_messages_actors_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *BeginItem) GetItem() uint64 {
@@ -3461,7 +3738,7 @@ type BeginReply struct {
 
 func (x *BeginReply) Reset() {
 	*x = BeginReply{}
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3750,7 @@ func (x *BeginReply) String() string {
 func (*BeginReply) ProtoMessage() {}
 
 func (x *BeginReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[41]
+	mi := &file_messages_actors_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3763,7 @@ func (x *BeginReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginReply.ProtoReflect.Descriptor instead.
 func (*BeginReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{41}
+	return file_messages_actors_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *BeginReply) GetHeader() *Header {
@@ -3519,7 +3796,7 @@ type BeginGrant struct {
 
 func (x *BeginGrant) Reset() {
 	*x = BeginGrant{}
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3808,7 @@ func (x *BeginGrant) String() string {
 func (*BeginGrant) ProtoMessage() {}
 
 func (x *BeginGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[42]
+	mi := &file_messages_actors_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3821,7 @@ func (x *BeginGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginGrant.ProtoReflect.Descriptor instead.
 func (*BeginGrant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{42}
+	return file_messages_actors_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BeginGrant) GetItem() uint64 {
@@ -3614,7 +3891,7 @@ type ReleaseQuota struct {
 
 func (x *ReleaseQuota) Reset() {
 	*x = ReleaseQuota{}
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3626,7 +3903,7 @@ func (x *ReleaseQuota) String() string {
 func (*ReleaseQuota) ProtoMessage() {}
 
 func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[43]
+	mi := &file_messages_actors_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3639,7 +3916,7 @@ func (x *ReleaseQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseQuota.ProtoReflect.Descriptor instead.
 func (*ReleaseQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{43}
+	return file_messages_actors_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReleaseQuota) GetSession() uint64 {
@@ -3666,7 +3943,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3678,7 +3955,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[44]
+	mi := &file_messages_actors_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3691,7 +3968,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{44}
+	return file_messages_actors_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -3718,7 +3995,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +4007,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[45]
+	mi := &file_messages_actors_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +4020,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{45}
+	return file_messages_actors_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -3772,7 +4049,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3784,7 +4061,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[46]
+	mi := &file_messages_actors_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3797,7 +4074,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{46}
+	return file_messages_actors_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -3853,7 +4130,7 @@ type MasterReady struct {
 
 func (x *MasterReady) Reset() {
 	*x = MasterReady{}
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +4142,7 @@ func (x *MasterReady) String() string {
 func (*MasterReady) ProtoMessage() {}
 
 func (x *MasterReady) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[47]
+	mi := &file_messages_actors_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +4155,7 @@ func (x *MasterReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterReady.ProtoReflect.Descriptor instead.
 func (*MasterReady) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{47}
+	return file_messages_actors_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *MasterReady) GetNode() string {
@@ -3999,7 +4276,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4011,7 +4288,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[48]
+	mi := &file_messages_actors_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4024,7 +4301,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{48}
+	return file_messages_actors_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Peer) GetNode() string {
@@ -4074,7 +4351,7 @@ type AppendRecords struct {
 
 func (x *AppendRecords) Reset() {
 	*x = AppendRecords{}
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4086,7 +4363,7 @@ func (x *AppendRecords) String() string {
 func (*AppendRecords) ProtoMessage() {}
 
 func (x *AppendRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[49]
+	mi := &file_messages_actors_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4099,7 +4376,7 @@ func (x *AppendRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecords.ProtoReflect.Descriptor instead.
 func (*AppendRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{49}
+	return file_messages_actors_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AppendRecords) GetHeader() *Header {
@@ -4146,7 +4423,7 @@ type AppendItem struct {
 
 func (x *AppendItem) Reset() {
 	*x = AppendItem{}
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4158,7 +4435,7 @@ func (x *AppendItem) String() string {
 func (*AppendItem) ProtoMessage() {}
 
 func (x *AppendItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[50]
+	mi := &file_messages_actors_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4171,7 +4448,7 @@ func (x *AppendItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendItem.ProtoReflect.Descriptor instead.
 func (*AppendItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{50}
+	return file_messages_actors_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AppendItem) GetItem() uint64 {
@@ -4241,7 +4518,7 @@ type AppendRecordsReply struct {
 
 func (x *AppendRecordsReply) Reset() {
 	*x = AppendRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4253,7 +4530,7 @@ func (x *AppendRecordsReply) String() string {
 func (*AppendRecordsReply) ProtoMessage() {}
 
 func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[51]
+	mi := &file_messages_actors_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4266,7 +4543,7 @@ func (x *AppendRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRecordsReply.ProtoReflect.Descriptor instead.
 func (*AppendRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{51}
+	return file_messages_actors_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AppendRecordsReply) GetHeader() *Header {
@@ -4304,7 +4581,7 @@ type AppendedItem struct {
 
 func (x *AppendedItem) Reset() {
 	*x = AppendedItem{}
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4593,7 @@ func (x *AppendedItem) String() string {
 func (*AppendedItem) ProtoMessage() {}
 
 func (x *AppendedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[52]
+	mi := &file_messages_actors_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4606,7 @@ func (x *AppendedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendedItem.ProtoReflect.Descriptor instead.
 func (*AppendedItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{52}
+	return file_messages_actors_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AppendedItem) GetItem() uint64 {
@@ -4392,7 +4669,7 @@ type ReplicateRecords struct {
 
 func (x *ReplicateRecords) Reset() {
 	*x = ReplicateRecords{}
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4404,7 +4681,7 @@ func (x *ReplicateRecords) String() string {
 func (*ReplicateRecords) ProtoMessage() {}
 
 func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[53]
+	mi := &file_messages_actors_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4417,7 +4694,7 @@ func (x *ReplicateRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecords.ProtoReflect.Descriptor instead.
 func (*ReplicateRecords) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{53}
+	return file_messages_actors_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ReplicateRecords) GetHeader() *Header {
@@ -4477,7 +4754,7 @@ type ReplicateRecordsReply struct {
 
 func (x *ReplicateRecordsReply) Reset() {
 	*x = ReplicateRecordsReply{}
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4489,7 +4766,7 @@ func (x *ReplicateRecordsReply) String() string {
 func (*ReplicateRecordsReply) ProtoMessage() {}
 
 func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[54]
+	mi := &file_messages_actors_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4502,7 +4779,7 @@ func (x *ReplicateRecordsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRecordsReply.ProtoReflect.Descriptor instead.
 func (*ReplicateRecordsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{54}
+	return file_messages_actors_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ReplicateRecordsReply) GetHeader() *Header {
@@ -4568,7 +4845,7 @@ type ShipBatch struct {
 
 func (x *ShipBatch) Reset() {
 	*x = ShipBatch{}
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4580,7 +4857,7 @@ func (x *ShipBatch) String() string {
 func (*ShipBatch) ProtoMessage() {}
 
 func (x *ShipBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[55]
+	mi := &file_messages_actors_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4593,7 +4870,7 @@ func (x *ShipBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShipBatch.ProtoReflect.Descriptor instead.
 func (*ShipBatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{55}
+	return file_messages_actors_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ShipBatch) GetVolume() uint64 {
@@ -4642,7 +4919,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4654,7 +4931,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[56]
+	mi := &file_messages_actors_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4667,7 +4944,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{56}
+	return file_messages_actors_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReportVolumes) GetHeader() *Header {
@@ -4706,7 +4983,7 @@ type ReportVolumesReply struct {
 
 func (x *ReportVolumesReply) Reset() {
 	*x = ReportVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4718,7 +4995,7 @@ func (x *ReportVolumesReply) String() string {
 func (*ReportVolumesReply) ProtoMessage() {}
 
 func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[57]
+	mi := &file_messages_actors_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4731,7 +5008,7 @@ func (x *ReportVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumesReply.ProtoReflect.Descriptor instead.
 func (*ReportVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{57}
+	return file_messages_actors_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ReportVolumesReply) GetHeader() *Header {
@@ -4805,7 +5082,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +5094,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[58]
+	mi := &file_messages_actors_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +5107,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{58}
+	return file_messages_actors_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *VolumeReport) GetVolume() uint64 {
@@ -4942,7 +5219,7 @@ type FollowerLag struct {
 
 func (x *FollowerLag) Reset() {
 	*x = FollowerLag{}
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4954,7 +5231,7 @@ func (x *FollowerLag) String() string {
 func (*FollowerLag) ProtoMessage() {}
 
 func (x *FollowerLag) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[59]
+	mi := &file_messages_actors_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4967,7 +5244,7 @@ func (x *FollowerLag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowerLag.ProtoReflect.Descriptor instead.
 func (*FollowerLag) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{59}
+	return file_messages_actors_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *FollowerLag) GetNode() string {
@@ -5025,7 +5302,7 @@ type CapacityReport struct {
 
 func (x *CapacityReport) Reset() {
 	*x = CapacityReport{}
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5037,7 +5314,7 @@ func (x *CapacityReport) String() string {
 func (*CapacityReport) ProtoMessage() {}
 
 func (x *CapacityReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[60]
+	mi := &file_messages_actors_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5050,7 +5327,7 @@ func (x *CapacityReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CapacityReport.ProtoReflect.Descriptor instead.
 func (*CapacityReport) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{60}
+	return file_messages_actors_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CapacityReport) GetNode() string {
@@ -5217,7 +5494,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5229,7 +5506,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[61]
+	mi := &file_messages_actors_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5242,7 +5519,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{61}
+	return file_messages_actors_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -5262,7 +5539,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5274,7 +5551,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[62]
+	mi := &file_messages_actors_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5287,7 +5564,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{62}
+	return file_messages_actors_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -5315,7 +5592,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5327,7 +5604,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[63]
+	mi := &file_messages_actors_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5340,7 +5617,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{63}
+	return file_messages_actors_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -5405,7 +5682,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5417,7 +5694,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[64]
+	mi := &file_messages_actors_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5430,7 +5707,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{64}
+	return file_messages_actors_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -5480,7 +5757,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5492,7 +5769,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[65]
+	mi := &file_messages_actors_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5505,7 +5782,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{65}
+	return file_messages_actors_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -5545,7 +5822,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5557,7 +5834,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[66]
+	mi := &file_messages_actors_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5570,7 +5847,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{66}
+	return file_messages_actors_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -5654,7 +5931,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5666,7 +5943,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[67]
+	mi := &file_messages_actors_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5679,7 +5956,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{67}
+	return file_messages_actors_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -5783,7 +6060,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5795,7 +6072,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[68]
+	mi := &file_messages_actors_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5808,7 +6085,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{68}
+	return file_messages_actors_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -5888,7 +6165,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5900,7 +6177,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[69]
+	mi := &file_messages_actors_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5913,7 +6190,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{69}
+	return file_messages_actors_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -5965,7 +6242,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5977,7 +6254,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[70]
+	mi := &file_messages_actors_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5990,7 +6267,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{70}
+	return file_messages_actors_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -6049,7 +6326,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6061,7 +6338,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[71]
+	mi := &file_messages_actors_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6074,7 +6351,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{71}
+	return file_messages_actors_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -6126,7 +6403,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6138,7 +6415,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[72]
+	mi := &file_messages_actors_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6151,7 +6428,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -6210,7 +6487,7 @@ type AskBandwidth struct {
 
 func (x *AskBandwidth) Reset() {
 	*x = AskBandwidth{}
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6222,7 +6499,7 @@ func (x *AskBandwidth) String() string {
 func (*AskBandwidth) ProtoMessage() {}
 
 func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[73]
+	mi := &file_messages_actors_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6235,7 +6512,7 @@ func (x *AskBandwidth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBandwidth.ProtoReflect.Descriptor instead.
 func (*AskBandwidth) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{73}
+	return file_messages_actors_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AskBandwidth) GetHeader() *Header {
@@ -6279,7 +6556,7 @@ type BandwidthGranted struct {
 
 func (x *BandwidthGranted) Reset() {
 	*x = BandwidthGranted{}
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6291,7 +6568,7 @@ func (x *BandwidthGranted) String() string {
 func (*BandwidthGranted) ProtoMessage() {}
 
 func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[74]
+	mi := &file_messages_actors_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6304,7 +6581,7 @@ func (x *BandwidthGranted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthGranted.ProtoReflect.Descriptor instead.
 func (*BandwidthGranted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{74}
+	return file_messages_actors_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *BandwidthGranted) GetHeader() *Header {
@@ -6357,7 +6634,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6369,7 +6646,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[75]
+	mi := &file_messages_actors_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6382,7 +6659,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{75}
+	return file_messages_actors_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -6433,7 +6710,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6445,7 +6722,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[76]
+	mi := &file_messages_actors_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6458,7 +6735,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{76}
+	return file_messages_actors_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -6510,7 +6787,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6799,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[77]
+	mi := &file_messages_actors_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6812,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{77}
+	return file_messages_actors_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -6586,7 +6863,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6598,7 +6875,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[78]
+	mi := &file_messages_actors_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6611,7 +6888,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{78}
+	return file_messages_actors_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -6653,7 +6930,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6665,7 +6942,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[79]
+	mi := &file_messages_actors_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6678,7 +6955,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{79}
+	return file_messages_actors_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -6710,7 +6987,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6722,7 +6999,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[80]
+	mi := &file_messages_actors_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6735,7 +7012,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{80}
+	return file_messages_actors_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -6786,7 +7063,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6798,7 +7075,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[81]
+	mi := &file_messages_actors_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6811,7 +7088,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{81}
+	return file_messages_actors_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -6863,7 +7140,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6875,7 +7152,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[82]
+	mi := &file_messages_actors_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6888,7 +7165,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{82}
+	return file_messages_actors_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -6936,7 +7213,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6948,7 +7225,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[83]
+	mi := &file_messages_actors_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6961,7 +7238,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{83}
+	return file_messages_actors_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -7037,7 +7314,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7049,7 +7326,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[84]
+	mi := &file_messages_actors_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7062,7 +7339,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{84}
+	return file_messages_actors_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -7088,7 +7365,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7100,7 +7377,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[85]
+	mi := &file_messages_actors_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7113,7 +7390,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{85}
+	return file_messages_actors_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -7173,7 +7450,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7185,7 +7462,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[86]
+	mi := &file_messages_actors_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7198,7 +7475,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{86}
+	return file_messages_actors_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -7266,7 +7543,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7278,7 +7555,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[87]
+	mi := &file_messages_actors_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7291,7 +7568,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{87}
+	return file_messages_actors_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -7363,7 +7640,7 @@ type Greet struct {
 
 func (x *Greet) Reset() {
 	*x = Greet{}
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7375,7 +7652,7 @@ func (x *Greet) String() string {
 func (*Greet) ProtoMessage() {}
 
 func (x *Greet) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[88]
+	mi := &file_messages_actors_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7388,7 +7665,7 @@ func (x *Greet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Greet.ProtoReflect.Descriptor instead.
 func (*Greet) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{88}
+	return file_messages_actors_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Greet) GetHeader() *Header {
@@ -7491,7 +7768,7 @@ type GreetReply struct {
 
 func (x *GreetReply) Reset() {
 	*x = GreetReply{}
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7503,7 +7780,7 @@ func (x *GreetReply) String() string {
 func (*GreetReply) ProtoMessage() {}
 
 func (x *GreetReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[89]
+	mi := &file_messages_actors_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7516,7 +7793,7 @@ func (x *GreetReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GreetReply.ProtoReflect.Descriptor instead.
 func (*GreetReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{89}
+	return file_messages_actors_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *GreetReply) GetHeader() *Header {
@@ -7634,7 +7911,7 @@ type AreYouThere struct {
 
 func (x *AreYouThere) Reset() {
 	*x = AreYouThere{}
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7646,7 +7923,7 @@ func (x *AreYouThere) String() string {
 func (*AreYouThere) ProtoMessage() {}
 
 func (x *AreYouThere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[90]
+	mi := &file_messages_actors_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7659,7 +7936,7 @@ func (x *AreYouThere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AreYouThere.ProtoReflect.Descriptor instead.
 func (*AreYouThere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{90}
+	return file_messages_actors_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *AreYouThere) GetHeader() *Header {
@@ -7681,7 +7958,7 @@ type IAmHere struct {
 
 func (x *IAmHere) Reset() {
 	*x = IAmHere{}
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7693,7 +7970,7 @@ func (x *IAmHere) String() string {
 func (*IAmHere) ProtoMessage() {}
 
 func (x *IAmHere) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[91]
+	mi := &file_messages_actors_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7706,7 +7983,7 @@ func (x *IAmHere) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IAmHere.ProtoReflect.Descriptor instead.
 func (*IAmHere) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{91}
+	return file_messages_actors_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *IAmHere) GetHeader() *Header {
@@ -7748,7 +8025,7 @@ type AskFounding struct {
 
 func (x *AskFounding) Reset() {
 	*x = AskFounding{}
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7760,7 +8037,7 @@ func (x *AskFounding) String() string {
 func (*AskFounding) ProtoMessage() {}
 
 func (x *AskFounding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[92]
+	mi := &file_messages_actors_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7773,7 +8050,7 @@ func (x *AskFounding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFounding.ProtoReflect.Descriptor instead.
 func (*AskFounding) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{92}
+	return file_messages_actors_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *AskFounding) GetHeader() *Header {
@@ -7805,7 +8082,7 @@ type AskFoundingReply struct {
 
 func (x *AskFoundingReply) Reset() {
 	*x = AskFoundingReply{}
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7817,7 +8094,7 @@ func (x *AskFoundingReply) String() string {
 func (*AskFoundingReply) ProtoMessage() {}
 
 func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[93]
+	mi := &file_messages_actors_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7830,7 +8107,7 @@ func (x *AskFoundingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskFoundingReply.ProtoReflect.Descriptor instead.
 func (*AskFoundingReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{93}
+	return file_messages_actors_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *AskFoundingReply) GetHeader() *Header {
@@ -7893,7 +8170,7 @@ type DiscoveredPeers struct {
 
 func (x *DiscoveredPeers) Reset() {
 	*x = DiscoveredPeers{}
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7905,7 +8182,7 @@ func (x *DiscoveredPeers) String() string {
 func (*DiscoveredPeers) ProtoMessage() {}
 
 func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[94]
+	mi := &file_messages_actors_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7918,7 +8195,7 @@ func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
 func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{94}
+	return file_messages_actors_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DiscoveredPeers) GetAddresses() []string {
@@ -7937,7 +8214,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7949,7 +8226,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[95]
+	mi := &file_messages_actors_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7962,7 +8239,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{95}
+	return file_messages_actors_proto_rawDescGZIP(), []int{99}
 }
 
 type Heartbeat struct {
@@ -7985,7 +8262,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7997,7 +8274,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[96]
+	mi := &file_messages_actors_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8010,7 +8287,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{96}
+	return file_messages_actors_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *Heartbeat) GetHeader() *Header {
@@ -8109,7 +8386,7 @@ type WorkerLatency struct {
 
 func (x *WorkerLatency) Reset() {
 	*x = WorkerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8121,7 +8398,7 @@ func (x *WorkerLatency) String() string {
 func (*WorkerLatency) ProtoMessage() {}
 
 func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[97]
+	mi := &file_messages_actors_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8134,7 +8411,7 @@ func (x *WorkerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerLatency.ProtoReflect.Descriptor instead.
 func (*WorkerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{97}
+	return file_messages_actors_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *WorkerLatency) GetNode() string {
@@ -8168,7 +8445,7 @@ type PeerLatency struct {
 
 func (x *PeerLatency) Reset() {
 	*x = PeerLatency{}
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8180,7 +8457,7 @@ func (x *PeerLatency) String() string {
 func (*PeerLatency) ProtoMessage() {}
 
 func (x *PeerLatency) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[98]
+	mi := &file_messages_actors_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8193,7 +8470,7 @@ func (x *PeerLatency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerLatency.ProtoReflect.Descriptor instead.
 func (*PeerLatency) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{98}
+	return file_messages_actors_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *PeerLatency) GetNode() string {
@@ -8228,7 +8505,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8240,7 +8517,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[99]
+	mi := &file_messages_actors_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8253,7 +8530,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{99}
+	return file_messages_actors_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *HeartbeatAck) GetHeader() *Header {
@@ -8341,7 +8618,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8353,7 +8630,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[100]
+	mi := &file_messages_actors_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8366,7 +8643,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{100}
+	return file_messages_actors_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Candidate) GetNode() string {
@@ -8423,7 +8700,7 @@ type CandidateRanks struct {
 
 func (x *CandidateRanks) Reset() {
 	*x = CandidateRanks{}
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8435,7 +8712,7 @@ func (x *CandidateRanks) String() string {
 func (*CandidateRanks) ProtoMessage() {}
 
 func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[101]
+	mi := &file_messages_actors_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8448,7 +8725,7 @@ func (x *CandidateRanks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CandidateRanks.ProtoReflect.Descriptor instead.
 func (*CandidateRanks) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{101}
+	return file_messages_actors_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *CandidateRanks) GetCandidates() []*Candidate {
@@ -8482,7 +8759,7 @@ type MasterTerm struct {
 
 func (x *MasterTerm) Reset() {
 	*x = MasterTerm{}
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8494,7 +8771,7 @@ func (x *MasterTerm) String() string {
 func (*MasterTerm) ProtoMessage() {}
 
 func (x *MasterTerm) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[102]
+	mi := &file_messages_actors_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8507,7 +8784,7 @@ func (x *MasterTerm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterTerm.ProtoReflect.Descriptor instead.
 func (*MasterTerm) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{102}
+	return file_messages_actors_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *MasterTerm) GetTerm() uint64 {
@@ -8528,7 +8805,7 @@ type ListWorkers struct {
 
 func (x *ListWorkers) Reset() {
 	*x = ListWorkers{}
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8540,7 +8817,7 @@ func (x *ListWorkers) String() string {
 func (*ListWorkers) ProtoMessage() {}
 
 func (x *ListWorkers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[103]
+	mi := &file_messages_actors_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8553,7 +8830,7 @@ func (x *ListWorkers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkers.ProtoReflect.Descriptor instead.
 func (*ListWorkers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{103}
+	return file_messages_actors_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListWorkers) GetHeader() *Header {
@@ -8582,7 +8859,7 @@ type ListWorkersReply struct {
 
 func (x *ListWorkersReply) Reset() {
 	*x = ListWorkersReply{}
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8594,7 +8871,7 @@ func (x *ListWorkersReply) String() string {
 func (*ListWorkersReply) ProtoMessage() {}
 
 func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[104]
+	mi := &file_messages_actors_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8607,7 +8884,7 @@ func (x *ListWorkersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersReply.ProtoReflect.Descriptor instead.
 func (*ListWorkersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{104}
+	return file_messages_actors_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListWorkersReply) GetHeader() *Header {
@@ -8660,7 +8937,7 @@ type WorkerInfo struct {
 
 func (x *WorkerInfo) Reset() {
 	*x = WorkerInfo{}
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8672,7 +8949,7 @@ func (x *WorkerInfo) String() string {
 func (*WorkerInfo) ProtoMessage() {}
 
 func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[105]
+	mi := &file_messages_actors_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8685,7 +8962,7 @@ func (x *WorkerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerInfo.ProtoReflect.Descriptor instead.
 func (*WorkerInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{105}
+	return file_messages_actors_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *WorkerInfo) GetNode() string {
@@ -8795,7 +9072,7 @@ type DescribeMaster struct {
 
 func (x *DescribeMaster) Reset() {
 	*x = DescribeMaster{}
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8807,7 +9084,7 @@ func (x *DescribeMaster) String() string {
 func (*DescribeMaster) ProtoMessage() {}
 
 func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[106]
+	mi := &file_messages_actors_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8820,7 +9097,7 @@ func (x *DescribeMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMaster.ProtoReflect.Descriptor instead.
 func (*DescribeMaster) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{106}
+	return file_messages_actors_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *DescribeMaster) GetHeader() *Header {
@@ -8847,7 +9124,7 @@ type DescribeMasterReply struct {
 
 func (x *DescribeMasterReply) Reset() {
 	*x = DescribeMasterReply{}
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8859,7 +9136,7 @@ func (x *DescribeMasterReply) String() string {
 func (*DescribeMasterReply) ProtoMessage() {}
 
 func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[107]
+	mi := &file_messages_actors_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8872,7 +9149,7 @@ func (x *DescribeMasterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeMasterReply.ProtoReflect.Descriptor instead.
 func (*DescribeMasterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{107}
+	return file_messages_actors_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *DescribeMasterReply) GetHeader() *Header {
@@ -8948,7 +9225,7 @@ type PromoteWorker struct {
 
 func (x *PromoteWorker) Reset() {
 	*x = PromoteWorker{}
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8960,7 +9237,7 @@ func (x *PromoteWorker) String() string {
 func (*PromoteWorker) ProtoMessage() {}
 
 func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[108]
+	mi := &file_messages_actors_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8973,7 +9250,7 @@ func (x *PromoteWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorker.ProtoReflect.Descriptor instead.
 func (*PromoteWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{108}
+	return file_messages_actors_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *PromoteWorker) GetHeader() *Header {
@@ -9004,7 +9281,7 @@ type PromoteWorkerReply struct {
 
 func (x *PromoteWorkerReply) Reset() {
 	*x = PromoteWorkerReply{}
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9016,7 +9293,7 @@ func (x *PromoteWorkerReply) String() string {
 func (*PromoteWorkerReply) ProtoMessage() {}
 
 func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[109]
+	mi := &file_messages_actors_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9029,7 +9306,7 @@ func (x *PromoteWorkerReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromoteWorkerReply.ProtoReflect.Descriptor instead.
 func (*PromoteWorkerReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{109}
+	return file_messages_actors_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *PromoteWorkerReply) GetHeader() *Header {
@@ -9085,7 +9362,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9097,7 +9374,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[110]
+	mi := &file_messages_actors_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9110,7 +9387,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{110}
+	return file_messages_actors_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *RemoveNode) GetHeader() *Header {
@@ -9144,7 +9421,7 @@ type RemoveNodeReply struct {
 
 func (x *RemoveNodeReply) Reset() {
 	*x = RemoveNodeReply{}
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9156,7 +9433,7 @@ func (x *RemoveNodeReply) String() string {
 func (*RemoveNodeReply) ProtoMessage() {}
 
 func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[111]
+	mi := &file_messages_actors_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9169,7 +9446,7 @@ func (x *RemoveNodeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeReply.ProtoReflect.Descriptor instead.
 func (*RemoveNodeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{111}
+	return file_messages_actors_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *RemoveNodeReply) GetHeader() *Header {
@@ -9195,7 +9472,7 @@ type ReleaseBrake struct {
 
 func (x *ReleaseBrake) Reset() {
 	*x = ReleaseBrake{}
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9207,7 +9484,7 @@ func (x *ReleaseBrake) String() string {
 func (*ReleaseBrake) ProtoMessage() {}
 
 func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[112]
+	mi := &file_messages_actors_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9220,7 +9497,7 @@ func (x *ReleaseBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrake.ProtoReflect.Descriptor instead.
 func (*ReleaseBrake) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{112}
+	return file_messages_actors_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ReleaseBrake) GetHeader() *Header {
@@ -9240,7 +9517,7 @@ type ReleaseBrakeReply struct {
 
 func (x *ReleaseBrakeReply) Reset() {
 	*x = ReleaseBrakeReply{}
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9252,7 +9529,7 @@ func (x *ReleaseBrakeReply) String() string {
 func (*ReleaseBrakeReply) ProtoMessage() {}
 
 func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[113]
+	mi := &file_messages_actors_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9265,7 +9542,7 @@ func (x *ReleaseBrakeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseBrakeReply.ProtoReflect.Descriptor instead.
 func (*ReleaseBrakeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{113}
+	return file_messages_actors_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ReleaseBrakeReply) GetHeader() *Header {
@@ -9294,7 +9571,7 @@ type StartRebalance struct {
 
 func (x *StartRebalance) Reset() {
 	*x = StartRebalance{}
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9306,7 +9583,7 @@ func (x *StartRebalance) String() string {
 func (*StartRebalance) ProtoMessage() {}
 
 func (x *StartRebalance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[114]
+	mi := &file_messages_actors_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9319,7 +9596,7 @@ func (x *StartRebalance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRebalance.ProtoReflect.Descriptor instead.
 func (*StartRebalance) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{114}
+	return file_messages_actors_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *StartRebalance) GetHeader() *Header {
@@ -9360,7 +9637,7 @@ type StartJobReply struct {
 
 func (x *StartJobReply) Reset() {
 	*x = StartJobReply{}
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9372,7 +9649,7 @@ func (x *StartJobReply) String() string {
 func (*StartJobReply) ProtoMessage() {}
 
 func (x *StartJobReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[115]
+	mi := &file_messages_actors_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9385,7 +9662,7 @@ func (x *StartJobReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartJobReply.ProtoReflect.Descriptor instead.
 func (*StartJobReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{115}
+	return file_messages_actors_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *StartJobReply) GetHeader() *Header {
@@ -9464,7 +9741,7 @@ type PlannedMove struct {
 
 func (x *PlannedMove) Reset() {
 	*x = PlannedMove{}
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9476,7 +9753,7 @@ func (x *PlannedMove) String() string {
 func (*PlannedMove) ProtoMessage() {}
 
 func (x *PlannedMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[116]
+	mi := &file_messages_actors_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9489,7 +9766,7 @@ func (x *PlannedMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlannedMove.ProtoReflect.Descriptor instead.
 func (*PlannedMove) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{116}
+	return file_messages_actors_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *PlannedMove) GetVolume() uint64 {
@@ -9540,7 +9817,7 @@ type DrainWorker struct {
 
 func (x *DrainWorker) Reset() {
 	*x = DrainWorker{}
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9552,7 +9829,7 @@ func (x *DrainWorker) String() string {
 func (*DrainWorker) ProtoMessage() {}
 
 func (x *DrainWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[117]
+	mi := &file_messages_actors_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9565,7 +9842,7 @@ func (x *DrainWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWorker.ProtoReflect.Descriptor instead.
 func (*DrainWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{117}
+	return file_messages_actors_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *DrainWorker) GetHeader() *Header {
@@ -9607,7 +9884,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9619,7 +9896,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[118]
+	mi := &file_messages_actors_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9632,7 +9909,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{118}
+	return file_messages_actors_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -9660,7 +9937,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9672,7 +9949,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[119]
+	mi := &file_messages_actors_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9685,7 +9962,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{119}
+	return file_messages_actors_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -9720,7 +9997,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9732,7 +10009,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[120]
+	mi := &file_messages_actors_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9745,7 +10022,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{120}
+	return file_messages_actors_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -9781,7 +10058,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9793,7 +10070,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[121]
+	mi := &file_messages_actors_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9806,7 +10083,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{121}
+	return file_messages_actors_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -9848,7 +10125,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9860,7 +10137,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[122]
+	mi := &file_messages_actors_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9873,7 +10150,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{122}
+	return file_messages_actors_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -9906,7 +10183,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9918,7 +10195,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[123]
+	mi := &file_messages_actors_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9931,7 +10208,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{123}
+	return file_messages_actors_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -9953,7 +10230,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9965,7 +10242,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[124]
+	mi := &file_messages_actors_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9978,7 +10255,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{124}
+	return file_messages_actors_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -10027,7 +10304,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10039,7 +10316,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[125]
+	mi := &file_messages_actors_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10052,7 +10329,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{125}
+	return file_messages_actors_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -10138,7 +10415,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10150,7 +10427,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[126]
+	mi := &file_messages_actors_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10163,7 +10440,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{126}
+	return file_messages_actors_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -10214,7 +10491,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10226,7 +10503,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[127]
+	mi := &file_messages_actors_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10239,7 +10516,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{127}
+	return file_messages_actors_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -10344,7 +10621,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10356,7 +10633,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[128]
+	mi := &file_messages_actors_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10369,7 +10646,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{128}
+	return file_messages_actors_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -10455,7 +10732,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10467,7 +10744,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[129]
+	mi := &file_messages_actors_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10480,7 +10757,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{129}
+	return file_messages_actors_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -10523,7 +10800,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10535,7 +10812,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[130]
+	mi := &file_messages_actors_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10548,7 +10825,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{130}
+	return file_messages_actors_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -10592,7 +10869,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10604,7 +10881,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[131]
+	mi := &file_messages_actors_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10617,7 +10894,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{131}
+	return file_messages_actors_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -10667,7 +10944,7 @@ type ListQuotas struct {
 
 func (x *ListQuotas) Reset() {
 	*x = ListQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10679,7 +10956,7 @@ func (x *ListQuotas) String() string {
 func (*ListQuotas) ProtoMessage() {}
 
 func (x *ListQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[132]
+	mi := &file_messages_actors_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10692,7 +10969,7 @@ func (x *ListQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotas.ProtoReflect.Descriptor instead.
 func (*ListQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{132}
+	return file_messages_actors_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListQuotas) GetHeader() *Header {
@@ -10735,7 +11012,7 @@ type ListQuotasReply struct {
 
 func (x *ListQuotasReply) Reset() {
 	*x = ListQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10747,7 +11024,7 @@ func (x *ListQuotasReply) String() string {
 func (*ListQuotasReply) ProtoMessage() {}
 
 func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[133]
+	mi := &file_messages_actors_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10760,7 +11037,7 @@ func (x *ListQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQuotasReply.ProtoReflect.Descriptor instead.
 func (*ListQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{133}
+	return file_messages_actors_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ListQuotasReply) GetHeader() *Header {
@@ -10807,7 +11084,7 @@ type QuotaInfo struct {
 
 func (x *QuotaInfo) Reset() {
 	*x = QuotaInfo{}
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10819,7 +11096,7 @@ func (x *QuotaInfo) String() string {
 func (*QuotaInfo) ProtoMessage() {}
 
 func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[134]
+	mi := &file_messages_actors_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10832,7 +11109,7 @@ func (x *QuotaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaInfo.ProtoReflect.Descriptor instead.
 func (*QuotaInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{134}
+	return file_messages_actors_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *QuotaInfo) GetTenant() string {
@@ -10905,7 +11182,7 @@ type ChangeQuota struct {
 
 func (x *ChangeQuota) Reset() {
 	*x = ChangeQuota{}
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10917,7 +11194,7 @@ func (x *ChangeQuota) String() string {
 func (*ChangeQuota) ProtoMessage() {}
 
 func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[135]
+	mi := &file_messages_actors_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10930,7 +11207,7 @@ func (x *ChangeQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuota.ProtoReflect.Descriptor instead.
 func (*ChangeQuota) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{135}
+	return file_messages_actors_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ChangeQuota) GetHeader() *Header {
@@ -10979,7 +11256,7 @@ type ChangeQuotaReply struct {
 
 func (x *ChangeQuotaReply) Reset() {
 	*x = ChangeQuotaReply{}
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10991,7 +11268,7 @@ func (x *ChangeQuotaReply) String() string {
 func (*ChangeQuotaReply) ProtoMessage() {}
 
 func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[136]
+	mi := &file_messages_actors_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11004,7 +11281,7 @@ func (x *ChangeQuotaReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuotaReply.ProtoReflect.Descriptor instead.
 func (*ChangeQuotaReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{136}
+	return file_messages_actors_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ChangeQuotaReply) GetHeader() *Header {
@@ -11037,7 +11314,7 @@ type VerifyQuotas struct {
 
 func (x *VerifyQuotas) Reset() {
 	*x = VerifyQuotas{}
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11049,7 +11326,7 @@ func (x *VerifyQuotas) String() string {
 func (*VerifyQuotas) ProtoMessage() {}
 
 func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[137]
+	mi := &file_messages_actors_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11062,7 +11339,7 @@ func (x *VerifyQuotas) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotas.ProtoReflect.Descriptor instead.
 func (*VerifyQuotas) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{137}
+	return file_messages_actors_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *VerifyQuotas) GetHeader() *Header {
@@ -11086,7 +11363,7 @@ type VerifyQuotasReply struct {
 
 func (x *VerifyQuotasReply) Reset() {
 	*x = VerifyQuotasReply{}
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11098,7 +11375,7 @@ func (x *VerifyQuotasReply) String() string {
 func (*VerifyQuotasReply) ProtoMessage() {}
 
 func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[138]
+	mi := &file_messages_actors_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11111,7 +11388,7 @@ func (x *VerifyQuotasReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyQuotasReply.ProtoReflect.Descriptor instead.
 func (*VerifyQuotasReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{138}
+	return file_messages_actors_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *VerifyQuotasReply) GetHeader() *Header {
@@ -11170,7 +11447,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11182,7 +11459,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[139]
+	mi := &file_messages_actors_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11195,7 +11472,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{139}
+	return file_messages_actors_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -11244,7 +11521,7 @@ type DescribeReserved struct {
 
 func (x *DescribeReserved) Reset() {
 	*x = DescribeReserved{}
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11256,7 +11533,7 @@ func (x *DescribeReserved) String() string {
 func (*DescribeReserved) ProtoMessage() {}
 
 func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[140]
+	mi := &file_messages_actors_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11269,7 +11546,7 @@ func (x *DescribeReserved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReserved.ProtoReflect.Descriptor instead.
 func (*DescribeReserved) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{140}
+	return file_messages_actors_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *DescribeReserved) GetHeader() *Header {
@@ -11296,7 +11573,7 @@ type DescribeReservedReply struct {
 
 func (x *DescribeReservedReply) Reset() {
 	*x = DescribeReservedReply{}
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11308,7 +11585,7 @@ func (x *DescribeReservedReply) String() string {
 func (*DescribeReservedReply) ProtoMessage() {}
 
 func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[141]
+	mi := &file_messages_actors_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11321,7 +11598,7 @@ func (x *DescribeReservedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReservedReply.ProtoReflect.Descriptor instead.
 func (*DescribeReservedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{141}
+	return file_messages_actors_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *DescribeReservedReply) GetHeader() *Header {
@@ -11353,7 +11630,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11365,7 +11642,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[142]
+	mi := &file_messages_actors_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11378,7 +11655,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{142}
+	return file_messages_actors_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -11428,7 +11705,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11440,7 +11717,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[143]
+	mi := &file_messages_actors_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11453,7 +11730,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{143}
+	return file_messages_actors_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -11500,7 +11777,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11512,7 +11789,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[144]
+	mi := &file_messages_actors_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11525,7 +11802,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{144}
+	return file_messages_actors_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -11596,7 +11873,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11608,7 +11885,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[145]
+	mi := &file_messages_actors_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11621,7 +11898,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{145}
+	return file_messages_actors_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -11663,7 +11940,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11675,7 +11952,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[146]
+	mi := &file_messages_actors_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11688,7 +11965,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{146}
+	return file_messages_actors_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -11726,7 +12003,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11738,7 +12015,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[147]
+	mi := &file_messages_actors_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11751,7 +12028,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{147}
+	return file_messages_actors_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -11801,7 +12078,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11813,7 +12090,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[148]
+	mi := &file_messages_actors_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11826,7 +12103,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{148}
+	return file_messages_actors_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -11867,7 +12144,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11879,7 +12156,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[149]
+	mi := &file_messages_actors_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11892,7 +12169,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{149}
+	return file_messages_actors_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -11921,7 +12198,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11933,7 +12210,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[150]
+	mi := &file_messages_actors_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11946,7 +12223,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{150}
+	return file_messages_actors_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -11986,7 +12263,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11998,7 +12275,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[151]
+	mi := &file_messages_actors_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12011,7 +12288,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{151}
+	return file_messages_actors_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -12080,7 +12357,7 @@ type Propose struct {
 
 func (x *Propose) Reset() {
 	*x = Propose{}
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12092,7 +12369,7 @@ func (x *Propose) String() string {
 func (*Propose) ProtoMessage() {}
 
 func (x *Propose) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[152]
+	mi := &file_messages_actors_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12105,7 +12382,7 @@ func (x *Propose) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Propose.ProtoReflect.Descriptor instead.
 func (*Propose) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{152}
+	return file_messages_actors_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *Propose) GetHeader() *Header {
@@ -12134,7 +12411,7 @@ type ProposeReply struct {
 
 func (x *ProposeReply) Reset() {
 	*x = ProposeReply{}
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12146,7 +12423,7 @@ func (x *ProposeReply) String() string {
 func (*ProposeReply) ProtoMessage() {}
 
 func (x *ProposeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[153]
+	mi := &file_messages_actors_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12159,7 +12436,7 @@ func (x *ProposeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposeReply.ProtoReflect.Descriptor instead.
 func (*ProposeReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{153}
+	return file_messages_actors_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ProposeReply) GetHeader() *Header {
@@ -12199,7 +12476,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12211,7 +12488,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[154]
+	mi := &file_messages_actors_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12224,7 +12501,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{154}
+	return file_messages_actors_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -12246,7 +12523,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12258,7 +12535,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[155]
+	mi := &file_messages_actors_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12271,7 +12548,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{155}
+	return file_messages_actors_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -12312,7 +12589,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12324,7 +12601,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[156]
+	mi := &file_messages_actors_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12337,7 +12614,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{156}
+	return file_messages_actors_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -12367,7 +12644,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12379,7 +12656,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[157]
+	mi := &file_messages_actors_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12392,7 +12669,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{157}
+	return file_messages_actors_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -12439,7 +12716,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12451,7 +12728,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[158]
+	mi := &file_messages_actors_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12464,7 +12741,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{158}
+	return file_messages_actors_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -12485,7 +12762,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12497,7 +12774,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[159]
+	mi := &file_messages_actors_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12510,7 +12787,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{159}
+	return file_messages_actors_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -12551,7 +12828,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12563,7 +12840,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[160]
+	mi := &file_messages_actors_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12576,7 +12853,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{160}
+	return file_messages_actors_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -12639,7 +12916,7 @@ type RebuildIndex struct {
 
 func (x *RebuildIndex) Reset() {
 	*x = RebuildIndex{}
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12928,7 @@ func (x *RebuildIndex) String() string {
 func (*RebuildIndex) ProtoMessage() {}
 
 func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[161]
+	mi := &file_messages_actors_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12941,7 @@ func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndex.ProtoReflect.Descriptor instead.
 func (*RebuildIndex) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{161}
+	return file_messages_actors_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *RebuildIndex) GetCause() string {
@@ -12683,7 +12960,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12695,7 +12972,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[162]
+	mi := &file_messages_actors_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12708,7 +12985,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{162}
+	return file_messages_actors_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -12726,7 +13003,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12738,7 +13015,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[163]
+	mi := &file_messages_actors_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12751,7 +13028,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{163}
+	return file_messages_actors_proto_rawDescGZIP(), []int{167}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -12763,7 +13040,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12775,7 +13052,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[164]
+	mi := &file_messages_actors_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12788,7 +13065,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{164}
+	return file_messages_actors_proto_rawDescGZIP(), []int{168}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -12800,7 +13077,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12812,7 +13089,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[165]
+	mi := &file_messages_actors_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12825,7 +13102,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{165}
+	return file_messages_actors_proto_rawDescGZIP(), []int{169}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -12842,7 +13119,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +13131,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[166]
+	mi := &file_messages_actors_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +13144,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{166}
+	return file_messages_actors_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -12920,7 +13197,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12932,7 +13209,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[167]
+	mi := &file_messages_actors_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12945,7 +13222,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{167}
+	return file_messages_actors_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -13012,7 +13289,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13024,7 +13301,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[168]
+	mi := &file_messages_actors_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13037,7 +13314,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{168}
+	return file_messages_actors_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -13179,7 +13456,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13191,7 +13468,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[169]
+	mi := &file_messages_actors_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13204,7 +13481,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{169}
+	return file_messages_actors_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -13248,7 +13525,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13260,7 +13537,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[170]
+	mi := &file_messages_actors_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13273,7 +13550,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{170}
+	return file_messages_actors_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -13310,7 +13587,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13322,7 +13599,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[171]
+	mi := &file_messages_actors_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13335,7 +13612,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{171}
+	return file_messages_actors_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -13378,7 +13655,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13390,7 +13667,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[172]
+	mi := &file_messages_actors_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13403,7 +13680,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{172}
+	return file_messages_actors_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -13442,7 +13719,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13454,7 +13731,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[173]
+	mi := &file_messages_actors_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13467,7 +13744,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{173}
+	return file_messages_actors_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -13533,7 +13810,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13545,7 +13822,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[174]
+	mi := &file_messages_actors_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13558,7 +13835,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{174}
+	return file_messages_actors_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -13600,7 +13877,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13612,7 +13889,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[175]
+	mi := &file_messages_actors_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13625,7 +13902,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{175}
+	return file_messages_actors_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -13661,7 +13938,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13673,7 +13950,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[176]
+	mi := &file_messages_actors_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13686,7 +13963,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{176}
+	return file_messages_actors_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -13724,7 +14001,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13736,7 +14013,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[177]
+	mi := &file_messages_actors_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13749,7 +14026,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{177}
+	return file_messages_actors_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -13797,7 +14074,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13809,7 +14086,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[178]
+	mi := &file_messages_actors_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13822,7 +14099,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{178}
+	return file_messages_actors_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -13848,7 +14125,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14137,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[179]
+	mi := &file_messages_actors_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14150,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{179}
+	return file_messages_actors_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -13900,7 +14177,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13912,7 +14189,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[180]
+	mi := &file_messages_actors_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13925,7 +14202,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{180}
+	return file_messages_actors_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -14005,7 +14282,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14017,7 +14294,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[181]
+	mi := &file_messages_actors_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14030,7 +14307,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{181}
+	return file_messages_actors_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -14085,7 +14362,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14097,7 +14374,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[182]
+	mi := &file_messages_actors_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14110,7 +14387,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{182}
+	return file_messages_actors_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -14137,7 +14414,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14149,7 +14426,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[183]
+	mi := &file_messages_actors_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14162,7 +14439,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{183}
+	return file_messages_actors_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -14190,7 +14467,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14202,7 +14479,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[184]
+	mi := &file_messages_actors_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14215,7 +14492,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{184}
+	return file_messages_actors_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -14261,7 +14538,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14273,7 +14550,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[185]
+	mi := &file_messages_actors_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14286,7 +14563,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{185}
+	return file_messages_actors_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -14476,7 +14753,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14488,7 +14765,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[186]
+	mi := &file_messages_actors_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14501,7 +14778,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{186}
+	return file_messages_actors_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -14547,7 +14824,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14559,7 +14836,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[187]
+	mi := &file_messages_actors_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14572,7 +14849,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{187}
+	return file_messages_actors_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -14765,7 +15042,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14777,7 +15054,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[188]
+	mi := &file_messages_actors_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14790,7 +15067,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{188}
+	return file_messages_actors_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -14833,7 +15110,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14845,7 +15122,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[189]
+	mi := &file_messages_actors_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14858,7 +15135,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{189}
+	return file_messages_actors_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -14906,7 +15183,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14918,7 +15195,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[190]
+	mi := &file_messages_actors_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14931,7 +15208,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{190}
+	return file_messages_actors_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -14996,7 +15273,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15008,7 +15285,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[191]
+	mi := &file_messages_actors_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15021,7 +15298,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{191}
+	return file_messages_actors_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -15056,7 +15333,7 @@ type UpdatePin struct {
 
 func (x *UpdatePin) Reset() {
 	*x = UpdatePin{}
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15068,7 +15345,7 @@ func (x *UpdatePin) String() string {
 func (*UpdatePin) ProtoMessage() {}
 
 func (x *UpdatePin) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[192]
+	mi := &file_messages_actors_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15081,7 +15358,7 @@ func (x *UpdatePin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdatePin.ProtoReflect.Descriptor instead.
 func (*UpdatePin) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{192}
+	return file_messages_actors_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *UpdatePin) GetHeader() *Header {
@@ -15110,7 +15387,7 @@ type ListPins struct {
 
 func (x *ListPins) Reset() {
 	*x = ListPins{}
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15122,7 +15399,7 @@ func (x *ListPins) String() string {
 func (*ListPins) ProtoMessage() {}
 
 func (x *ListPins) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[193]
+	mi := &file_messages_actors_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15135,7 +15412,7 @@ func (x *ListPins) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPins.ProtoReflect.Descriptor instead.
 func (*ListPins) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{193}
+	return file_messages_actors_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ListPins) GetHeader() *Header {
@@ -15170,7 +15447,7 @@ type ListPinsReply struct {
 
 func (x *ListPinsReply) Reset() {
 	*x = ListPinsReply{}
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15182,7 +15459,7 @@ func (x *ListPinsReply) String() string {
 func (*ListPinsReply) ProtoMessage() {}
 
 func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[194]
+	mi := &file_messages_actors_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15195,7 +15472,7 @@ func (x *ListPinsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsReply.ProtoReflect.Descriptor instead.
 func (*ListPinsReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{194}
+	return file_messages_actors_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ListPinsReply) GetHeader() *Header {
@@ -15233,7 +15510,7 @@ type DescribeVolumesReply struct {
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15245,7 +15522,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[195]
+	mi := &file_messages_actors_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15258,7 +15535,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{195}
+	return file_messages_actors_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -15319,7 +15596,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15331,7 +15608,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[196]
+	mi := &file_messages_actors_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15344,7 +15621,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{196}
+	return file_messages_actors_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -15396,7 +15673,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15408,7 +15685,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[197]
+	mi := &file_messages_actors_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15421,7 +15698,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{197}
+	return file_messages_actors_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -15482,7 +15759,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15494,7 +15771,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[198]
+	mi := &file_messages_actors_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15507,7 +15784,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{198}
+	return file_messages_actors_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -15582,7 +15859,7 @@ type LicenseInfo struct {
 
 func (x *LicenseInfo) Reset() {
 	*x = LicenseInfo{}
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15594,7 +15871,7 @@ func (x *LicenseInfo) String() string {
 func (*LicenseInfo) ProtoMessage() {}
 
 func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[199]
+	mi := &file_messages_actors_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15607,7 +15884,7 @@ func (x *LicenseInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseInfo.ProtoReflect.Descriptor instead.
 func (*LicenseInfo) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{199}
+	return file_messages_actors_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *LicenseInfo) GetLevel() string {
@@ -15672,7 +15949,7 @@ type LicenseFeature struct {
 
 func (x *LicenseFeature) Reset() {
 	*x = LicenseFeature{}
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15684,7 +15961,7 @@ func (x *LicenseFeature) String() string {
 func (*LicenseFeature) ProtoMessage() {}
 
 func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[200]
+	mi := &file_messages_actors_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15697,7 +15974,7 @@ func (x *LicenseFeature) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseFeature.ProtoReflect.Descriptor instead.
 func (*LicenseFeature) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{200}
+	return file_messages_actors_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *LicenseFeature) GetName() string {
@@ -15747,7 +16024,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15759,7 +16036,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[201]
+	mi := &file_messages_actors_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15772,7 +16049,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{201}
+	return file_messages_actors_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -15807,7 +16084,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15819,7 +16096,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[202]
+	mi := &file_messages_actors_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15832,7 +16109,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{202}
+	return file_messages_actors_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -15856,6 +16133,74 @@ func (x *InstallLicenseReply) GetKept() bool {
 	return false
 }
 
+type VolumeTotals_Class struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Tier           uint32                 `protobuf:"varint,1,opt,name=tier,proto3" json:"tier,omitempty"`
+	VerifiedCopies uint32                 `protobuf:"varint,2,opt,name=verified_copies,json=verifiedCopies,proto3" json:"verified_copies,omitempty"`
+	Content        ContentState           `protobuf:"varint,3,opt,name=content,proto3,enum=tiercel.v1.ContentState" json:"content,omitempty"` // unspecified if all live data can be read
+	LiveBytes      int64                  `protobuf:"varint,4,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"`         // without retiring volumes
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *VolumeTotals_Class) Reset() {
+	*x = VolumeTotals_Class{}
+	mi := &file_messages_actors_proto_msgTypes[208]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeTotals_Class) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeTotals_Class) ProtoMessage() {}
+
+func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_actors_proto_msgTypes[208]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeTotals_Class.ProtoReflect.Descriptor instead.
+func (*VolumeTotals_Class) Descriptor() ([]byte, []int) {
+	return file_messages_actors_proto_rawDescGZIP(), []int{35, 0}
+}
+
+func (x *VolumeTotals_Class) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
+func (x *VolumeTotals_Class) GetVerifiedCopies() uint32 {
+	if x != nil {
+		return x.VerifiedCopies
+	}
+	return 0
+}
+
+func (x *VolumeTotals_Class) GetContent() ContentState {
+	if x != nil {
+		return x.Content
+	}
+	return ContentState_CONTENT_STATE_UNSPECIFIED
+}
+
+func (x *VolumeTotals_Class) GetLiveBytes() int64 {
+	if x != nil {
+		return x.LiveBytes
+	}
+	return 0
+}
+
 type ScanVolumeReply_Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -15869,7 +16214,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15881,7 +16226,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_actors_proto_msgTypes[204]
+	mi := &file_messages_actors_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15894,7 +16239,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_actors_proto_rawDescGZIP(), []int{72, 0}
+	return file_messages_actors_proto_rawDescGZIP(), []int{76, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -16165,11 +16510,36 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12(\n" +
 	"\x04page\x18\x03 \x01(\v2\x14.tiercel.v1.LinkPageR\x04page\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\"\x97\x01\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\"\xcc\x01\n" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
-	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\x12.\n" +
-	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"\x99\b\n" +
+	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\x123\n" +
+	"\x06select\x18\x03 \x01(\v2\x1b.tiercel.v1.VolumeSelectionR\x06select\x12.\n" +
+	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"k\n" +
+	"\x0fVolumeSelection\x12\x19\n" +
+	"\bon_nodes\x18\x01 \x03(\tR\aonNodes\x12=\n" +
+	"\rchanged_since\x18\x02 \x01(\v2\x18.tiercel.v1.VolumeCursorR\fchangedSince\"A\n" +
+	"\fVolumeCursor\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1b\n" +
+	"\tcopied_to\x18\x02 \x01(\x04R\bcopiedTo\"\x89\x01\n" +
+	"\rVolumeChanges\x12\x1c\n" +
+	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
+	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
+	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xe8\x02\n" +
+	"\fVolumeTotals\x128\n" +
+	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
+	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
+	"\x11unverified_copies\x18\x03 \x01(\x03R\x10unverifiedCopies\x12\x1d\n" +
+	"\n" +
+	"await_scan\x18\x04 \x01(\x03R\tawaitScan\x12\x1b\n" +
+	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x1a\x97\x01\n" +
+	"\x05Class\x12\x12\n" +
+	"\x04tier\x18\x01 \x01(\rR\x04tier\x12'\n" +
+	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
+	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
+	"\n" +
+	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\x8d\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -16193,7 +16563,9 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\n" +
 	"conf_state\x18\x12 \x01(\fR\tconfState\x12&\n" +
 	"\x04jobs\x18\x14 \x03(\v2\x12.tiercel.v1.JobRowR\x04jobs\x12)\n" +
-	"\x05tiers\x18\x15 \x03(\v2\x13.tiercel.v1.TierUseR\x05tiers\x121\n" +
+	"\x05tiers\x18\x15 \x03(\v2\x13.tiercel.v1.TierUseR\x05tiers\x12=\n" +
+	"\rvolume_totals\x18\x16 \x01(\v2\x18.tiercel.v1.VolumeTotalsR\fvolumeTotals\x123\n" +
+	"\achanges\x18\x17 \x01(\v2\x19.tiercel.v1.VolumeChangesR\achanges\x121\n" +
 	"\alicense\x187 \x01(\v2\x17.tiercel.v1.LicenseInfoR\alicense\x12&\n" +
 	"\x0fexpire_after_ms\x18= \x01(\x04R\rexpireAfterMs\x12\x1d\n" +
 	"\n" +
@@ -17375,7 +17747,7 @@ func file_messages_actors_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_actors_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 206)
+var file_messages_actors_proto_msgTypes = make([]protoimpl.MessageInfo, 211)
 var file_messages_actors_proto_goTypes = []any{
 	(ContentState)(0),                // 0: tiercel.v1.ContentState
 	(List_Of)(0),                     // 1: tiercel.v1.List.Of
@@ -17411,574 +17783,586 @@ var file_messages_actors_proto_goTypes = []any{
 	(*ReadLink)(nil),                 // 31: tiercel.v1.ReadLink
 	(*ReadLinkReply)(nil),            // 32: tiercel.v1.ReadLinkReply
 	(*ClusterStatus)(nil),            // 33: tiercel.v1.ClusterStatus
-	(*ClusterStatusReply)(nil),       // 34: tiercel.v1.ClusterStatusReply
-	(*ReadHistory)(nil),              // 35: tiercel.v1.ReadHistory
-	(*ReadHistoryReply)(nil),         // 36: tiercel.v1.ReadHistoryReply
-	(*DescribeActors)(nil),           // 37: tiercel.v1.DescribeActors
-	(*DescribeActorsReply)(nil),      // 38: tiercel.v1.DescribeActorsReply
-	(*ActorInfo)(nil),                // 39: tiercel.v1.ActorInfo
-	(*TierUse)(nil),                  // 40: tiercel.v1.TierUse
-	(*Begin)(nil),                    // 41: tiercel.v1.Begin
-	(*BeginItem)(nil),                // 42: tiercel.v1.BeginItem
-	(*BeginReply)(nil),               // 43: tiercel.v1.BeginReply
-	(*BeginGrant)(nil),               // 44: tiercel.v1.BeginGrant
-	(*ReleaseQuota)(nil),             // 45: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),                   // 46: tiercel.v1.Commit
-	(*CommitReply)(nil),              // 47: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),            // 48: tiercel.v1.CommitOutcome
-	(*MasterReady)(nil),              // 49: tiercel.v1.MasterReady
-	(*Peer)(nil),                     // 50: tiercel.v1.Peer
-	(*AppendRecords)(nil),            // 51: tiercel.v1.AppendRecords
-	(*AppendItem)(nil),               // 52: tiercel.v1.AppendItem
-	(*AppendRecordsReply)(nil),       // 53: tiercel.v1.AppendRecordsReply
-	(*AppendedItem)(nil),             // 54: tiercel.v1.AppendedItem
-	(*ReplicateRecords)(nil),         // 55: tiercel.v1.ReplicateRecords
-	(*ReplicateRecordsReply)(nil),    // 56: tiercel.v1.ReplicateRecordsReply
-	(*ShipBatch)(nil),                // 57: tiercel.v1.ShipBatch
-	(*ReportVolumes)(nil),            // 58: tiercel.v1.ReportVolumes
-	(*ReportVolumesReply)(nil),       // 59: tiercel.v1.ReportVolumesReply
-	(*VolumeReport)(nil),             // 60: tiercel.v1.VolumeReport
-	(*FollowerLag)(nil),              // 61: tiercel.v1.FollowerLag
-	(*CapacityReport)(nil),           // 62: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),                // 63: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),              // 64: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),               // 65: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),          // 66: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),              // 67: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),         // 68: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),             // 69: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),        // 70: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),               // 71: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),          // 72: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),               // 73: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),          // 74: tiercel.v1.ScanVolumeReply
-	(*AskBandwidth)(nil),             // 75: tiercel.v1.AskBandwidth
-	(*BandwidthGranted)(nil),         // 76: tiercel.v1.BandwidthGranted
-	(*DropCopy)(nil),                 // 77: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),            // 78: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),              // 79: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),               // 80: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),                // 81: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),               // 82: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),          // 83: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),              // 84: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),         // 85: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),          // 86: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),               // 87: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),          // 88: tiercel.v1.ReadExtentReply
-	(*VolumeStopped)(nil),            // 89: tiercel.v1.VolumeStopped
-	(*Greet)(nil),                    // 90: tiercel.v1.Greet
-	(*GreetReply)(nil),               // 91: tiercel.v1.GreetReply
-	(*AreYouThere)(nil),              // 92: tiercel.v1.AreYouThere
-	(*IAmHere)(nil),                  // 93: tiercel.v1.IAmHere
-	(*AskFounding)(nil),              // 94: tiercel.v1.AskFounding
-	(*AskFoundingReply)(nil),         // 95: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),          // 96: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),                 // 97: tiercel.v1.Admitted
-	(*Heartbeat)(nil),                // 98: tiercel.v1.Heartbeat
-	(*WorkerLatency)(nil),            // 99: tiercel.v1.WorkerLatency
-	(*PeerLatency)(nil),              // 100: tiercel.v1.PeerLatency
-	(*HeartbeatAck)(nil),             // 101: tiercel.v1.HeartbeatAck
-	(*Candidate)(nil),                // 102: tiercel.v1.Candidate
-	(*CandidateRanks)(nil),           // 103: tiercel.v1.CandidateRanks
-	(*MasterTerm)(nil),               // 104: tiercel.v1.MasterTerm
-	(*ListWorkers)(nil),              // 105: tiercel.v1.ListWorkers
-	(*ListWorkersReply)(nil),         // 106: tiercel.v1.ListWorkersReply
-	(*WorkerInfo)(nil),               // 107: tiercel.v1.WorkerInfo
-	(*DescribeMaster)(nil),           // 108: tiercel.v1.DescribeMaster
-	(*DescribeMasterReply)(nil),      // 109: tiercel.v1.DescribeMasterReply
-	(*PromoteWorker)(nil),            // 110: tiercel.v1.PromoteWorker
-	(*PromoteWorkerReply)(nil),       // 111: tiercel.v1.PromoteWorkerReply
-	(*RemoveNode)(nil),               // 112: tiercel.v1.RemoveNode
-	(*RemoveNodeReply)(nil),          // 113: tiercel.v1.RemoveNodeReply
-	(*ReleaseBrake)(nil),             // 114: tiercel.v1.ReleaseBrake
-	(*ReleaseBrakeReply)(nil),        // 115: tiercel.v1.ReleaseBrakeReply
-	(*StartRebalance)(nil),           // 116: tiercel.v1.StartRebalance
-	(*StartJobReply)(nil),            // 117: tiercel.v1.StartJobReply
-	(*PlannedMove)(nil),              // 118: tiercel.v1.PlannedMove
-	(*DrainWorker)(nil),              // 119: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 120: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 121: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 122: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 123: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 124: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 125: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 126: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 127: tiercel.v1.TierReplication
-	(*ExplainPlacement)(nil),         // 128: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil),    // 129: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),             // 130: tiercel.v1.JudgedWorker
-	(*ChangeTier)(nil),               // 131: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),           // 132: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),       // 133: tiercel.v1.ChangeClusterReply
-	(*ListQuotas)(nil),               // 134: tiercel.v1.ListQuotas
-	(*ListQuotasReply)(nil),          // 135: tiercel.v1.ListQuotasReply
-	(*QuotaInfo)(nil),                // 136: tiercel.v1.QuotaInfo
-	(*ChangeQuota)(nil),              // 137: tiercel.v1.ChangeQuota
-	(*ChangeQuotaReply)(nil),         // 138: tiercel.v1.ChangeQuotaReply
-	(*VerifyQuotas)(nil),             // 139: tiercel.v1.VerifyQuotas
-	(*VerifyQuotasReply)(nil),        // 140: tiercel.v1.VerifyQuotasReply
-	(*UsageDifference)(nil),          // 141: tiercel.v1.UsageDifference
-	(*DescribeReserved)(nil),         // 142: tiercel.v1.DescribeReserved
-	(*DescribeReservedReply)(nil),    // 143: tiercel.v1.DescribeReservedReply
-	(*QuotaStand)(nil),               // 144: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),            // 145: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),          // 146: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),              // 147: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),             // 148: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),              // 149: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),         // 150: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),              // 151: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),              // 152: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),         // 153: tiercel.v1.SurveyUsageReply
-	(*Propose)(nil),                  // 154: tiercel.v1.Propose
-	(*ProposeReply)(nil),             // 155: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),                // 156: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),           // 157: tiercel.v1.ReadIndexReply
-	(*ApplyEntries)(nil),             // 158: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),                 // 159: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),           // 160: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),          // 161: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),            // 162: tiercel.v1.CatalogLoaded
-	(*RebuildIndex)(nil),             // 163: tiercel.v1.RebuildIndex
-	(*AttachCatalog)(nil),            // 164: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),             // 165: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),            // 166: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),         // 167: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),            // 168: tiercel.v1.SnapshotTaken
-	(*LeadershipChanged)(nil),        // 169: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),             // 170: tiercel.v1.RaftMessages
-	(*Superseded)(nil),               // 171: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),             // 172: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),               // 173: tiercel.v1.LogMembers
-	(*FetchSnapshot)(nil),            // 174: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),       // 175: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),          // 176: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),        // 177: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),          // 178: tiercel.v1.SnapshotRefused
-	(*ChangeVoters)(nil),             // 179: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),        // 180: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),              // 181: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),         // 182: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),              // 183: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),       // 184: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil),  // 185: tiercel.v1.TransferLeadershipReply
-	(*Lookup)(nil),                   // 186: tiercel.v1.Lookup
-	(*LookupItem)(nil),               // 187: tiercel.v1.LookupItem
-	(*LookupReply)(nil),              // 188: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),             // 189: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),              // 190: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),         // 191: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),              // 192: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),          // 193: tiercel.v1.DescribeVolumes
-	(*UpdatePin)(nil),                // 194: tiercel.v1.UpdatePin
-	(*ListPins)(nil),                 // 195: tiercel.v1.ListPins
-	(*ListPinsReply)(nil),            // 196: tiercel.v1.ListPinsReply
-	(*DescribeVolumesReply)(nil),     // 197: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),             // 198: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),        // 199: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),             // 200: tiercel.v1.AffectedFile
-	(*LicenseInfo)(nil),              // 201: tiercel.v1.LicenseInfo
-	(*LicenseFeature)(nil),           // 202: tiercel.v1.LicenseFeature
-	(*InstallLicense)(nil),           // 203: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil),      // 204: tiercel.v1.InstallLicenseReply
-	nil,                              // 205: tiercel.v1.Error.DetailsEntry
-	(*ScanVolumeReply_Record)(nil),   // 206: tiercel.v1.ScanVolumeReply.Record
-	nil,                              // 207: tiercel.v1.Candidate.TermsEntry
-	(*FileAttributes)(nil),           // 208: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),            // 209: tiercel.v1.SharedContent
-	(*CommandResult)(nil),            // 210: tiercel.v1.CommandResult
-	(*FileRow)(nil),                  // 211: tiercel.v1.FileRow
-	(*VolumeRow)(nil),                // 212: tiercel.v1.VolumeRow
-	(*Conditions)(nil),               // 213: tiercel.v1.Conditions
-	(*ComposeFile)(nil),              // 214: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),            // 215: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),            // 216: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),             // 217: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),            // 218: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),            // 219: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),               // 220: tiercel.v1.ChangeLink
-	(*Extent)(nil),                   // 221: tiercel.v1.Extent
-	(*VersioningRow)(nil),            // 222: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),            // 223: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),          // 224: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),                  // 225: tiercel.v1.DueMove
-	(*Release)(nil),                  // 226: tiercel.v1.Release
-	(*LinkRef)(nil),                  // 227: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),                // 228: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),                 // 229: tiercel.v1.LinkPage
-	(*EventQuery)(nil),               // 230: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),               // 231: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),                // 232: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),                // 233: tiercel.v1.WorkerRow
-	(*Warning)(nil),                  // 234: tiercel.v1.Warning
-	(*EventPage)(nil),                // 235: tiercel.v1.EventPage
-	(*JobRow)(nil),                   // 236: tiercel.v1.JobRow
-	(*ExpiryRow)(nil),                // 237: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),              // 238: tiercel.v1.SpaceReport
-	(*HistoryPoints)(nil),            // 239: tiercel.v1.HistoryPoints
-	(*Command)(nil),                  // 240: tiercel.v1.Command
-	(*Settings)(nil),                 // 241: tiercel.v1.Settings
-	(*LicenseRow)(nil),               // 242: tiercel.v1.LicenseRow
-	(JobKind)(0),                     // 243: tiercel.v1.JobKind
-	(JobState)(0),                    // 244: tiercel.v1.JobState
-	(*TierRow)(nil),                  // 245: tiercel.v1.TierRow
-	(*FileLimit)(nil),                // 246: tiercel.v1.FileLimit
-	(*SetFileLimit)(nil),             // 247: tiercel.v1.SetFileLimit
-	(*Election)(nil),                 // 248: tiercel.v1.Election
-	(*ReaderPin)(nil),                // 249: tiercel.v1.ReaderPin
+	(*VolumeSelection)(nil),          // 34: tiercel.v1.VolumeSelection
+	(*VolumeCursor)(nil),             // 35: tiercel.v1.VolumeCursor
+	(*VolumeChanges)(nil),            // 36: tiercel.v1.VolumeChanges
+	(*VolumeTotals)(nil),             // 37: tiercel.v1.VolumeTotals
+	(*ClusterStatusReply)(nil),       // 38: tiercel.v1.ClusterStatusReply
+	(*ReadHistory)(nil),              // 39: tiercel.v1.ReadHistory
+	(*ReadHistoryReply)(nil),         // 40: tiercel.v1.ReadHistoryReply
+	(*DescribeActors)(nil),           // 41: tiercel.v1.DescribeActors
+	(*DescribeActorsReply)(nil),      // 42: tiercel.v1.DescribeActorsReply
+	(*ActorInfo)(nil),                // 43: tiercel.v1.ActorInfo
+	(*TierUse)(nil),                  // 44: tiercel.v1.TierUse
+	(*Begin)(nil),                    // 45: tiercel.v1.Begin
+	(*BeginItem)(nil),                // 46: tiercel.v1.BeginItem
+	(*BeginReply)(nil),               // 47: tiercel.v1.BeginReply
+	(*BeginGrant)(nil),               // 48: tiercel.v1.BeginGrant
+	(*ReleaseQuota)(nil),             // 49: tiercel.v1.ReleaseQuota
+	(*Commit)(nil),                   // 50: tiercel.v1.Commit
+	(*CommitReply)(nil),              // 51: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),            // 52: tiercel.v1.CommitOutcome
+	(*MasterReady)(nil),              // 53: tiercel.v1.MasterReady
+	(*Peer)(nil),                     // 54: tiercel.v1.Peer
+	(*AppendRecords)(nil),            // 55: tiercel.v1.AppendRecords
+	(*AppendItem)(nil),               // 56: tiercel.v1.AppendItem
+	(*AppendRecordsReply)(nil),       // 57: tiercel.v1.AppendRecordsReply
+	(*AppendedItem)(nil),             // 58: tiercel.v1.AppendedItem
+	(*ReplicateRecords)(nil),         // 59: tiercel.v1.ReplicateRecords
+	(*ReplicateRecordsReply)(nil),    // 60: tiercel.v1.ReplicateRecordsReply
+	(*ShipBatch)(nil),                // 61: tiercel.v1.ShipBatch
+	(*ReportVolumes)(nil),            // 62: tiercel.v1.ReportVolumes
+	(*ReportVolumesReply)(nil),       // 63: tiercel.v1.ReportVolumesReply
+	(*VolumeReport)(nil),             // 64: tiercel.v1.VolumeReport
+	(*FollowerLag)(nil),              // 65: tiercel.v1.FollowerLag
+	(*CapacityReport)(nil),           // 66: tiercel.v1.CapacityReport
+	(*SlowDisks)(nil),                // 67: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),              // 68: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),               // 69: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),          // 70: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),              // 71: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),         // 72: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),             // 73: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),        // 74: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),               // 75: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),          // 76: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),               // 77: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),          // 78: tiercel.v1.ScanVolumeReply
+	(*AskBandwidth)(nil),             // 79: tiercel.v1.AskBandwidth
+	(*BandwidthGranted)(nil),         // 80: tiercel.v1.BandwidthGranted
+	(*DropCopy)(nil),                 // 81: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),            // 82: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),              // 83: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),               // 84: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),                // 85: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),               // 86: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),          // 87: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),              // 88: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),         // 89: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),          // 90: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),               // 91: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),          // 92: tiercel.v1.ReadExtentReply
+	(*VolumeStopped)(nil),            // 93: tiercel.v1.VolumeStopped
+	(*Greet)(nil),                    // 94: tiercel.v1.Greet
+	(*GreetReply)(nil),               // 95: tiercel.v1.GreetReply
+	(*AreYouThere)(nil),              // 96: tiercel.v1.AreYouThere
+	(*IAmHere)(nil),                  // 97: tiercel.v1.IAmHere
+	(*AskFounding)(nil),              // 98: tiercel.v1.AskFounding
+	(*AskFoundingReply)(nil),         // 99: tiercel.v1.AskFoundingReply
+	(*DiscoveredPeers)(nil),          // 100: tiercel.v1.DiscoveredPeers
+	(*Admitted)(nil),                 // 101: tiercel.v1.Admitted
+	(*Heartbeat)(nil),                // 102: tiercel.v1.Heartbeat
+	(*WorkerLatency)(nil),            // 103: tiercel.v1.WorkerLatency
+	(*PeerLatency)(nil),              // 104: tiercel.v1.PeerLatency
+	(*HeartbeatAck)(nil),             // 105: tiercel.v1.HeartbeatAck
+	(*Candidate)(nil),                // 106: tiercel.v1.Candidate
+	(*CandidateRanks)(nil),           // 107: tiercel.v1.CandidateRanks
+	(*MasterTerm)(nil),               // 108: tiercel.v1.MasterTerm
+	(*ListWorkers)(nil),              // 109: tiercel.v1.ListWorkers
+	(*ListWorkersReply)(nil),         // 110: tiercel.v1.ListWorkersReply
+	(*WorkerInfo)(nil),               // 111: tiercel.v1.WorkerInfo
+	(*DescribeMaster)(nil),           // 112: tiercel.v1.DescribeMaster
+	(*DescribeMasterReply)(nil),      // 113: tiercel.v1.DescribeMasterReply
+	(*PromoteWorker)(nil),            // 114: tiercel.v1.PromoteWorker
+	(*PromoteWorkerReply)(nil),       // 115: tiercel.v1.PromoteWorkerReply
+	(*RemoveNode)(nil),               // 116: tiercel.v1.RemoveNode
+	(*RemoveNodeReply)(nil),          // 117: tiercel.v1.RemoveNodeReply
+	(*ReleaseBrake)(nil),             // 118: tiercel.v1.ReleaseBrake
+	(*ReleaseBrakeReply)(nil),        // 119: tiercel.v1.ReleaseBrakeReply
+	(*StartRebalance)(nil),           // 120: tiercel.v1.StartRebalance
+	(*StartJobReply)(nil),            // 121: tiercel.v1.StartJobReply
+	(*PlannedMove)(nil),              // 122: tiercel.v1.PlannedMove
+	(*DrainWorker)(nil),              // 123: tiercel.v1.DrainWorker
+	(*StartScrub)(nil),               // 124: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 125: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 126: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 127: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 128: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 129: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 130: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 131: tiercel.v1.TierReplication
+	(*ExplainPlacement)(nil),         // 132: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil),    // 133: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),             // 134: tiercel.v1.JudgedWorker
+	(*ChangeTier)(nil),               // 135: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),           // 136: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),       // 137: tiercel.v1.ChangeClusterReply
+	(*ListQuotas)(nil),               // 138: tiercel.v1.ListQuotas
+	(*ListQuotasReply)(nil),          // 139: tiercel.v1.ListQuotasReply
+	(*QuotaInfo)(nil),                // 140: tiercel.v1.QuotaInfo
+	(*ChangeQuota)(nil),              // 141: tiercel.v1.ChangeQuota
+	(*ChangeQuotaReply)(nil),         // 142: tiercel.v1.ChangeQuotaReply
+	(*VerifyQuotas)(nil),             // 143: tiercel.v1.VerifyQuotas
+	(*VerifyQuotasReply)(nil),        // 144: tiercel.v1.VerifyQuotasReply
+	(*UsageDifference)(nil),          // 145: tiercel.v1.UsageDifference
+	(*DescribeReserved)(nil),         // 146: tiercel.v1.DescribeReserved
+	(*DescribeReservedReply)(nil),    // 147: tiercel.v1.DescribeReservedReply
+	(*QuotaStand)(nil),               // 148: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),            // 149: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),          // 150: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),              // 151: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),             // 152: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),              // 153: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),         // 154: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),              // 155: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),              // 156: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),         // 157: tiercel.v1.SurveyUsageReply
+	(*Propose)(nil),                  // 158: tiercel.v1.Propose
+	(*ProposeReply)(nil),             // 159: tiercel.v1.ProposeReply
+	(*ReadIndex)(nil),                // 160: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),           // 161: tiercel.v1.ReadIndexReply
+	(*ApplyEntries)(nil),             // 162: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),                 // 163: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),           // 164: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),          // 165: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),            // 166: tiercel.v1.CatalogLoaded
+	(*RebuildIndex)(nil),             // 167: tiercel.v1.RebuildIndex
+	(*AttachCatalog)(nil),            // 168: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),             // 169: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),            // 170: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),         // 171: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),            // 172: tiercel.v1.SnapshotTaken
+	(*LeadershipChanged)(nil),        // 173: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),             // 174: tiercel.v1.RaftMessages
+	(*Superseded)(nil),               // 175: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),             // 176: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),               // 177: tiercel.v1.LogMembers
+	(*FetchSnapshot)(nil),            // 178: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),       // 179: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),          // 180: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),        // 181: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),          // 182: tiercel.v1.SnapshotRefused
+	(*ChangeVoters)(nil),             // 183: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),        // 184: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),              // 185: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),         // 186: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),              // 187: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),       // 188: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil),  // 189: tiercel.v1.TransferLeadershipReply
+	(*Lookup)(nil),                   // 190: tiercel.v1.Lookup
+	(*LookupItem)(nil),               // 191: tiercel.v1.LookupItem
+	(*LookupReply)(nil),              // 192: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),             // 193: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),              // 194: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),         // 195: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),              // 196: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),          // 197: tiercel.v1.DescribeVolumes
+	(*UpdatePin)(nil),                // 198: tiercel.v1.UpdatePin
+	(*ListPins)(nil),                 // 199: tiercel.v1.ListPins
+	(*ListPinsReply)(nil),            // 200: tiercel.v1.ListPinsReply
+	(*DescribeVolumesReply)(nil),     // 201: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),             // 202: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),        // 203: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),             // 204: tiercel.v1.AffectedFile
+	(*LicenseInfo)(nil),              // 205: tiercel.v1.LicenseInfo
+	(*LicenseFeature)(nil),           // 206: tiercel.v1.LicenseFeature
+	(*InstallLicense)(nil),           // 207: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil),      // 208: tiercel.v1.InstallLicenseReply
+	nil,                              // 209: tiercel.v1.Error.DetailsEntry
+	(*VolumeTotals_Class)(nil),       // 210: tiercel.v1.VolumeTotals.Class
+	(*ScanVolumeReply_Record)(nil),   // 211: tiercel.v1.ScanVolumeReply.Record
+	nil,                              // 212: tiercel.v1.Candidate.TermsEntry
+	(*FileAttributes)(nil),           // 213: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),            // 214: tiercel.v1.SharedContent
+	(*CommandResult)(nil),            // 215: tiercel.v1.CommandResult
+	(*FileRow)(nil),                  // 216: tiercel.v1.FileRow
+	(*VolumeRow)(nil),                // 217: tiercel.v1.VolumeRow
+	(*Conditions)(nil),               // 218: tiercel.v1.Conditions
+	(*ComposeFile)(nil),              // 219: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),            // 220: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),            // 221: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),             // 222: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),            // 223: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),            // 224: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),               // 225: tiercel.v1.ChangeLink
+	(*Extent)(nil),                   // 226: tiercel.v1.Extent
+	(*VersioningRow)(nil),            // 227: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),            // 228: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),          // 229: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),                  // 230: tiercel.v1.DueMove
+	(*Release)(nil),                  // 231: tiercel.v1.Release
+	(*LinkRef)(nil),                  // 232: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),                // 233: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),                 // 234: tiercel.v1.LinkPage
+	(*EventQuery)(nil),               // 235: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),               // 236: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),                // 237: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),                // 238: tiercel.v1.WorkerRow
+	(*Warning)(nil),                  // 239: tiercel.v1.Warning
+	(*EventPage)(nil),                // 240: tiercel.v1.EventPage
+	(*JobRow)(nil),                   // 241: tiercel.v1.JobRow
+	(*ExpiryRow)(nil),                // 242: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),              // 243: tiercel.v1.SpaceReport
+	(*HistoryPoints)(nil),            // 244: tiercel.v1.HistoryPoints
+	(*Command)(nil),                  // 245: tiercel.v1.Command
+	(*Settings)(nil),                 // 246: tiercel.v1.Settings
+	(*LicenseRow)(nil),               // 247: tiercel.v1.LicenseRow
+	(JobKind)(0),                     // 248: tiercel.v1.JobKind
+	(JobState)(0),                    // 249: tiercel.v1.JobState
+	(*TierRow)(nil),                  // 250: tiercel.v1.TierRow
+	(*FileLimit)(nil),                // 251: tiercel.v1.FileLimit
+	(*SetFileLimit)(nil),             // 252: tiercel.v1.SetFileLimit
+	(*Election)(nil),                 // 253: tiercel.v1.Election
+	(*ReaderPin)(nil),                // 254: tiercel.v1.ReaderPin
 }
 var file_messages_actors_proto_depIdxs = []int32{
 	2,   // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
 	5,   // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
 	6,   // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	205, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	209, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
 	4,   // 4: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	208, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	209, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	213, // 5: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	214, // 6: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
 	4,   // 7: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
 	7,   // 8: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	210, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	211, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	212, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	215, // 9: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	216, // 10: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	217, // 11: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 12: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	8,   // 13: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
 	4,   // 14: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
 	7,   // 15: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	9,   // 16: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
 	4,   // 17: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	208, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	213, // 18: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 19: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
 	7,   // 20: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
 	4,   // 21: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
 	4,   // 22: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
 	7,   // 23: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
 	4,   // 24: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	208, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	213, // 25: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
 	4,   // 26: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
 	4,   // 27: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	213, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	218, // 28: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
 	4,   // 29: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
 	4,   // 30: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	214, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	219, // 31: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	4,   // 32: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	215, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	216, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	217, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	218, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	219, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	220, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	221, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	222, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	223, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	224, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
 	4,   // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	220, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	225, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
 	4,   // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
 	7,   // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	210, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	215, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
 	4,   // 43: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
 	4,   // 44: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
 	7,   // 45: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	211, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	212, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	216, // 46: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	217, // 47: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 48: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
 	4,   // 49: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
 	7,   // 50: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	221, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	212, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	226, // 51: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	217, // 52: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 53: tiercel.v1.List.header:type_name -> tiercel.v1.Header
 	1,   // 54: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	217, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	222, // 55: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	4,   // 56: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	7,   // 57: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	30,  // 58: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	222, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	223, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	224, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	225, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	226, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	211, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	227, // 59: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	228, // 60: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	229, // 61: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	230, // 62: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	231, // 63: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	216, // 64: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
 	4,   // 65: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	227, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	228, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	232, // 66: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	233, // 67: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
 	4,   // 68: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
 	7,   // 69: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	229, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	212, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	234, // 70: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	217, // 71: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 72: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	230, // 73: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	4,   // 74: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	7,   // 75: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	231, // 76: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	232, // 77: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	212, // 78: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	233, // 79: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	62,  // 80: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	234, // 81: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	235, // 82: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	236, // 83: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	40,  // 84: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	201, // 85: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	237, // 86: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	238, // 87: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	4,   // 88: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
-	4,   // 89: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
-	239, // 90: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
-	4,   // 91: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
-	4,   // 92: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
-	39,  // 93: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
-	4,   // 94: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
-	42,  // 95: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	4,   // 96: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	44,  // 97: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	7,   // 98: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	4,   // 99: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	240, // 100: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	4,   // 101: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	48,  // 102: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	210, // 103: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	231, // 104: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	62,  // 105: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
-	50,  // 106: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	238, // 107: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
-	4,   // 108: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
-	52,  // 109: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 110: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	54,  // 111: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	7,   // 112: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	221, // 113: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	4,   // 114: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
-	52,  // 115: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
-	4,   // 116: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
-	7,   // 117: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
-	2,   // 118: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
-	4,   // 119: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	4,   // 120: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	60,  // 121: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	62,  // 122: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	7,   // 123: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	61,  // 124: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	234, // 125: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	4,   // 126: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	4,   // 127: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 128: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 129: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	4,   // 130: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 131: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 132: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	4,   // 133: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 134: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 135: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	4,   // 136: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 137: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	4,   // 138: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	4,   // 139: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	7,   // 140: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	206, // 141: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	4,   // 142: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	4,   // 143: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	7,   // 144: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	4,   // 145: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	4,   // 146: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 147: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 148: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	4,   // 149: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	7,   // 150: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	4,   // 151: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	4,   // 152: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	7,   // 153: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	241, // 154: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	4,   // 155: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	221, // 156: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 157: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	7,   // 158: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	4,   // 159: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	233, // 160: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	4,   // 161: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	7,   // 162: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
-	50,  // 163: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	4,   // 164: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	4,   // 165: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	4,   // 166: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	4,   // 167: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	242, // 168: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
-	4,   // 169: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
-	62,  // 170: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
-	233, // 171: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
-	100, // 172: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
-	100, // 173: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
-	4,   // 174: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
-	7,   // 175: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
-	102, // 176: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
-	50,  // 177: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
-	207, // 178: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
-	102, // 179: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 180: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
-	4,   // 181: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
-	7,   // 182: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
-	107, // 183: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
-	233, // 184: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
-	62,  // 185: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
-	212, // 186: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 187: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	4,   // 188: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	7,   // 189: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	102, // 190: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	4,   // 191: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	4,   // 192: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	7,   // 193: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	4,   // 194: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	4,   // 195: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	7,   // 196: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	4,   // 197: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	4,   // 198: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	7,   // 199: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	4,   // 200: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	4,   // 201: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	7,   // 202: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	123, // 203: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
-	118, // 204: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	4,   // 205: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	4,   // 206: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	4,   // 207: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	243, // 208: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	4,   // 209: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	7,   // 210: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	123, // 211: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	236, // 212: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	118, // 213: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	4,   // 214: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	244, // 215: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	4,   // 216: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	4,   // 217: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	7,   // 218: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	127, // 219: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	61,  // 220: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	4,   // 221: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	4,   // 222: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	7,   // 223: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	130, // 224: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	212, // 225: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 226: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	245, // 227: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	4,   // 228: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	241, // 229: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	4,   // 230: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	7,   // 231: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	231, // 232: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	4,   // 233: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 234: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 235: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
-	136, // 236: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
-	246, // 237: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
-	4,   // 238: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
-	247, // 239: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
-	4,   // 240: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
-	7,   // 241: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
-	136, // 242: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
-	4,   // 243: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
-	4,   // 244: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
-	7,   // 245: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
-	141, // 246: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 247: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
-	4,   // 248: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
-	4,   // 249: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	145, // 250: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	4,   // 251: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	7,   // 252: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	147, // 253: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	148, // 254: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	4,   // 255: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	4,   // 256: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	7,   // 257: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	151, // 258: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	232, // 259: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	4,   // 260: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	4,   // 261: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	7,   // 262: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	141, // 263: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	4,   // 264: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	240, // 265: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	4,   // 266: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	7,   // 267: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	4,   // 268: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	4,   // 269: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	7,   // 270: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	159, // 271: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	240, // 272: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	48,  // 273: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	240, // 274: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	7,   // 275: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	248, // 276: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	50,  // 277: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	4,   // 278: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	4,   // 279: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	7,   // 280: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	7,   // 281: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	7,   // 282: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	4,   // 283: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	4,   // 284: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	7,   // 285: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	4,   // 286: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	4,   // 287: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	183, // 288: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	4,   // 289: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	4,   // 290: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	7,   // 291: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	4,   // 292: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	187, // 293: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	24,  // 294: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	26,  // 295: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	28,  // 296: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	33,  // 297: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	190, // 298: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	193, // 299: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	144, // 300: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	149, // 301: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	152, // 302: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	198, // 303: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	31,  // 304: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	4,   // 305: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	189, // 306: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	25,  // 307: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	27,  // 308: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	29,  // 309: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	34,  // 310: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	191, // 311: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	197, // 312: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	146, // 313: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	150, // 314: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	153, // 315: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	199, // 316: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	32,  // 317: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	4,   // 318: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	4,   // 319: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	7,   // 320: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	192, // 321: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	221, // 322: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	4,   // 323: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	249, // 324: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 325: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	249, // 326: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	4,   // 327: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	4,   // 328: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	249, // 329: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	4,   // 330: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	7,   // 331: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	212, // 332: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 333: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	4,   // 334: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	7,   // 335: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	200, // 336: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 337: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	242, // 338: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
-	202, // 339: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
-	234, // 340: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
-	4,   // 341: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	4,   // 342: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	7,   // 343: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	221, // 344: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	345, // [345:345] is the sub-list for method output_type
-	345, // [345:345] is the sub-list for method input_type
-	345, // [345:345] is the sub-list for extension type_name
-	345, // [345:345] is the sub-list for extension extendee
-	0,   // [0:345] is the sub-list for field type_name
+	34,  // 73: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	235, // 74: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	35,  // 75: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	35,  // 76: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	210, // 77: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	4,   // 78: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	7,   // 79: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	236, // 80: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	237, // 81: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	217, // 82: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	238, // 83: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	66,  // 84: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	239, // 85: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	240, // 86: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	241, // 87: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	44,  // 88: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	37,  // 89: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	36,  // 90: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	205, // 91: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	242, // 92: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	243, // 93: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 94: tiercel.v1.ReadHistory.header:type_name -> tiercel.v1.Header
+	4,   // 95: tiercel.v1.ReadHistoryReply.header:type_name -> tiercel.v1.Header
+	244, // 96: tiercel.v1.ReadHistoryReply.points:type_name -> tiercel.v1.HistoryPoints
+	4,   // 97: tiercel.v1.DescribeActors.header:type_name -> tiercel.v1.Header
+	4,   // 98: tiercel.v1.DescribeActorsReply.header:type_name -> tiercel.v1.Header
+	43,  // 99: tiercel.v1.DescribeActorsReply.actors:type_name -> tiercel.v1.ActorInfo
+	4,   // 100: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	46,  // 101: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
+	4,   // 102: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	48,  // 103: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	7,   // 104: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	4,   // 105: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	245, // 106: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	4,   // 107: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	52,  // 108: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	215, // 109: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	236, // 110: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	66,  // 111: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	54,  // 112: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
+	243, // 113: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	4,   // 114: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	56,  // 115: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 116: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	58,  // 117: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	7,   // 118: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	226, // 119: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	4,   // 120: tiercel.v1.ReplicateRecords.header:type_name -> tiercel.v1.Header
+	56,  // 121: tiercel.v1.ReplicateRecords.items:type_name -> tiercel.v1.AppendItem
+	4,   // 122: tiercel.v1.ReplicateRecordsReply.header:type_name -> tiercel.v1.Header
+	7,   // 123: tiercel.v1.ReplicateRecordsReply.error:type_name -> tiercel.v1.Error
+	2,   // 124: tiercel.v1.ShipBatch.records:type_name -> tiercel.v1.Envelope
+	4,   // 125: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	4,   // 126: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	64,  // 127: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	66,  // 128: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	7,   // 129: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	65,  // 130: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	239, // 131: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	4,   // 132: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	4,   // 133: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 134: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 135: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	4,   // 136: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 137: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 138: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	4,   // 139: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 140: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 141: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	4,   // 142: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 143: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	4,   // 144: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	4,   // 145: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	7,   // 146: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	211, // 147: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	4,   // 148: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	4,   // 149: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	7,   // 150: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	4,   // 151: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	4,   // 152: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 153: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 154: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	4,   // 155: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	7,   // 156: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	4,   // 157: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	4,   // 158: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	7,   // 159: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	246, // 160: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	4,   // 161: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	226, // 162: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 163: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	7,   // 164: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	4,   // 165: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	238, // 166: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	4,   // 167: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	7,   // 168: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	54,  // 169: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
+	4,   // 170: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	4,   // 171: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	4,   // 172: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	4,   // 173: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	247, // 174: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	4,   // 175: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
+	66,  // 176: tiercel.v1.Heartbeat.capacity:type_name -> tiercel.v1.CapacityReport
+	238, // 177: tiercel.v1.Heartbeat.worker:type_name -> tiercel.v1.WorkerRow
+	104, // 178: tiercel.v1.Heartbeat.latency:type_name -> tiercel.v1.PeerLatency
+	104, // 179: tiercel.v1.WorkerLatency.ways:type_name -> tiercel.v1.PeerLatency
+	4,   // 180: tiercel.v1.HeartbeatAck.header:type_name -> tiercel.v1.Header
+	7,   // 181: tiercel.v1.HeartbeatAck.error:type_name -> tiercel.v1.Error
+	106, // 182: tiercel.v1.HeartbeatAck.candidates:type_name -> tiercel.v1.Candidate
+	54,  // 183: tiercel.v1.HeartbeatAck.peers:type_name -> tiercel.v1.Peer
+	212, // 184: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	106, // 185: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 186: tiercel.v1.ListWorkers.header:type_name -> tiercel.v1.Header
+	4,   // 187: tiercel.v1.ListWorkersReply.header:type_name -> tiercel.v1.Header
+	7,   // 188: tiercel.v1.ListWorkersReply.error:type_name -> tiercel.v1.Error
+	111, // 189: tiercel.v1.ListWorkersReply.workers:type_name -> tiercel.v1.WorkerInfo
+	238, // 190: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
+	66,  // 191: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
+	217, // 192: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 193: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	4,   // 194: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	7,   // 195: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	106, // 196: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	4,   // 197: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	4,   // 198: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	7,   // 199: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	4,   // 200: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	4,   // 201: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	7,   // 202: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	4,   // 203: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	4,   // 204: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	7,   // 205: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	4,   // 206: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	4,   // 207: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	7,   // 208: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	127, // 209: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	122, // 210: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
+	4,   // 211: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	4,   // 212: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	4,   // 213: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	248, // 214: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	4,   // 215: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	7,   // 216: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	127, // 217: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	241, // 218: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	122, // 219: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	4,   // 220: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	249, // 221: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	4,   // 222: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	4,   // 223: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	7,   // 224: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	131, // 225: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	65,  // 226: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	4,   // 227: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	4,   // 228: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	7,   // 229: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	134, // 230: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	217, // 231: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 232: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	250, // 233: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	4,   // 234: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	246, // 235: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	4,   // 236: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	7,   // 237: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	236, // 238: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	4,   // 239: tiercel.v1.ListQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 240: tiercel.v1.ListQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 241: tiercel.v1.ListQuotasReply.error:type_name -> tiercel.v1.Error
+	140, // 242: tiercel.v1.ListQuotasReply.quotas:type_name -> tiercel.v1.QuotaInfo
+	251, // 243: tiercel.v1.QuotaInfo.file_limit:type_name -> tiercel.v1.FileLimit
+	4,   // 244: tiercel.v1.ChangeQuota.header:type_name -> tiercel.v1.Header
+	252, // 245: tiercel.v1.ChangeQuota.files:type_name -> tiercel.v1.SetFileLimit
+	4,   // 246: tiercel.v1.ChangeQuotaReply.header:type_name -> tiercel.v1.Header
+	7,   // 247: tiercel.v1.ChangeQuotaReply.error:type_name -> tiercel.v1.Error
+	140, // 248: tiercel.v1.ChangeQuotaReply.quota:type_name -> tiercel.v1.QuotaInfo
+	4,   // 249: tiercel.v1.VerifyQuotas.header:type_name -> tiercel.v1.Header
+	4,   // 250: tiercel.v1.VerifyQuotasReply.header:type_name -> tiercel.v1.Header
+	7,   // 251: tiercel.v1.VerifyQuotasReply.error:type_name -> tiercel.v1.Error
+	145, // 252: tiercel.v1.VerifyQuotasReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 253: tiercel.v1.DescribeReserved.header:type_name -> tiercel.v1.Header
+	4,   // 254: tiercel.v1.DescribeReservedReply.header:type_name -> tiercel.v1.Header
+	4,   // 255: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	149, // 256: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	4,   // 257: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	7,   // 258: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	151, // 259: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	152, // 260: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	4,   // 261: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	4,   // 262: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	7,   // 263: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	155, // 264: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	237, // 265: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	4,   // 266: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	4,   // 267: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	7,   // 268: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	145, // 269: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	4,   // 270: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	245, // 271: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	4,   // 272: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	7,   // 273: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	4,   // 274: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	4,   // 275: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	7,   // 276: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	163, // 277: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	245, // 278: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	52,  // 279: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	245, // 280: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	7,   // 281: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	253, // 282: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	54,  // 283: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	4,   // 284: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	4,   // 285: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	7,   // 286: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	7,   // 287: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	7,   // 288: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	4,   // 289: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	4,   // 290: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	7,   // 291: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	4,   // 292: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	4,   // 293: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	187, // 294: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	4,   // 295: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	4,   // 296: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	7,   // 297: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	4,   // 298: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	191, // 299: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	24,  // 300: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	26,  // 301: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	28,  // 302: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	33,  // 303: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	194, // 304: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	197, // 305: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	148, // 306: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	153, // 307: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	156, // 308: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	202, // 309: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	31,  // 310: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	4,   // 311: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	193, // 312: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	25,  // 313: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	27,  // 314: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	29,  // 315: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	38,  // 316: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	195, // 317: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	201, // 318: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	150, // 319: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	154, // 320: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	157, // 321: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	203, // 322: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	32,  // 323: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	4,   // 324: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	4,   // 325: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	7,   // 326: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	196, // 327: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	226, // 328: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	4,   // 329: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	254, // 330: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 331: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	254, // 332: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	4,   // 333: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	4,   // 334: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	254, // 335: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	4,   // 336: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	7,   // 337: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	217, // 338: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 339: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	4,   // 340: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	7,   // 341: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	204, // 342: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 343: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	247, // 344: tiercel.v1.LicenseInfo.license:type_name -> tiercel.v1.LicenseRow
+	206, // 345: tiercel.v1.LicenseInfo.features:type_name -> tiercel.v1.LicenseFeature
+	239, // 346: tiercel.v1.LicenseInfo.warnings:type_name -> tiercel.v1.Warning
+	4,   // 347: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	4,   // 348: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	7,   // 349: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	0,   // 350: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	226, // 351: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	352, // [352:352] is the sub-list for method output_type
+	352, // [352:352] is the sub-list for method input_type
+	352, // [352:352] is the sub-list for extension type_name
+	352, // [352:352] is the sub-list for extension extendee
+	0,   // [0:352] is the sub-list for field type_name
 }
 
 func init() { file_messages_actors_proto_init() }
@@ -18001,7 +18385,7 @@ func file_messages_actors_proto_init() {
 		(*EditVersions_Release)(nil),
 		(*EditVersions_MoveDirectory)(nil),
 	}
-	file_messages_actors_proto_msgTypes[185].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[189].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -18014,7 +18398,7 @@ func file_messages_actors_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_actors_proto_msgTypes[187].OneofWrappers = []any{
+	file_messages_actors_proto_msgTypes[191].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -18033,7 +18417,7 @@ func file_messages_actors_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_actors_proto_rawDesc), len(file_messages_actors_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   206,
+			NumMessages:   211,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -144,6 +144,15 @@ func (x *VolumeRow) NextUnscanned() (from, below uint64, ok bool) {
 	return from, below, from < below
 }
 
+// Nodes returns the nodes of the members.
+func (x *VolumeRow) Nodes() []string {
+	nodes := make([]string, len(x.GetMembers()))
+	for i, m := range x.GetMembers() {
+		nodes[i] = m.GetNode()
+	}
+	return nodes
+}
+
 // AwaitsScan reports whether a member may hold records that are newer than a recovered catalog and are not under
 // /lost+found yet. Such a volume is not compacted.
 func (x *VolumeRow) AwaitsScan() bool {

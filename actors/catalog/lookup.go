@@ -16,6 +16,9 @@ import (
 // manifestPage bounds the extents of one answer.
 const manifestPage = 4096
 
+// feedPage bounds the volume rows of one page of the change feed. Log entries are applied between two pages.
+const feedPage = 1024
+
 // maxFindRows bounds the rows that one FindExtents scans.
 const maxFindRows = 1024
 
@@ -269,12 +272,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		return &messages.ClusterStatusReply{Header: messages.ReplyHeader(m.Header), Events: c.cat.Events(m.Events)}
 	}
 	nodes, workers := c.cat.Workers()
-	volumes := c.cat.Volumes()
-	if m.OpenVolumesOnly {
-		volumes = slices.DeleteFunc(volumes, func(v *messages.VolumeRow) bool {
-			return v.State != messages.VolumeState_OPEN
-		})
-	}
+	volumes, changes := c.selectVolumes(m)
 	conf, _ := messages.MarshalDeterministic(c.conf) // cannot fail: it was decoded from this format
 	return &messages.ClusterStatusReply{
 		Header: messages.ReplyHeader(m.Header), Cluster: c.cat.Cluster(), Totals: []*messages.TenantRow{c.cat.Totals()},
@@ -282,6 +280,18 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 		Applied: c.cat.Applied(), StateHash: c.cat.StateHash(), RaftTerm: c.term, Jobs: c.cat.Jobs(),
 		Tiers: c.cat.TierUse(), RemovedAt: c.cat.RemovedAt(),
 		ExpireAfterMs: uint64(c.cat.ExpireAfter().Milliseconds()), Expiry: c.cat.Expiry(),
-		Evictable: c.cat.Evictable(),
+		Evictable: c.cat.Evictable(), VolumeTotals: c.cat.VolumeTotals(nodes), Changes: changes,
 	}
+}
+
+func (c *Catalog) selectVolumes(m *messages.ClusterStatus) ([]*messages.VolumeRow, *messages.VolumeChanges) {
+	switch {
+	case m.Select.GetChangedSince() != nil:
+		return c.cat.VolumeChanges(m.Select.ChangedSince, feedPage)
+	case m.Select != nil:
+		return c.cat.VolumesOn(m.Select.OnNodes...), nil
+	case m.OpenVolumesOnly:
+		return c.cat.OpenVolumes(), nil
+	}
+	return c.cat.Volumes(), nil // the gateway of an older node computes the totals itself
 }

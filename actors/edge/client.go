@@ -176,13 +176,13 @@ func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListRe
 	return r, err
 }
 
-// Status returns the state of the cluster, with all volumes.
-func (c *Client) Status(ctx context.Context) (*messages.ClusterStatusReply, error) {
+// Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.
+func (c *Client) Status(ctx context.Context, nodes ...string) (*messages.ClusterStatusReply, error) {
 	if err := c.outside(); err != nil {
 		return nil, err
 	}
 	r, err := consult[*messages.ClusterStatusReply](ctx, c, "status",
-		&messages.ClusterStatus{Header: &messages.Header{}})
+		&messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{OnNodes: nodes}})
 	if err != nil {
 		return nil, err
 	}

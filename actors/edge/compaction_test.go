@@ -29,9 +29,9 @@ func TestClient_ReadsWhatCompactionHasMoved(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	old := before.Row.Extents[0].Volume
+	old, holder := before.Row.Extents[0].Volume, before.Volumes[0].Members[0].Node
 	gone := func() bool {
-		s, err := n.Status(t.Context())
+		s, err := n.Status(t.Context(), holder)
 		if err != nil {
 			return false // without a master for some seconds it rightly does not say
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tiercel/cluster/affected"
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
@@ -16,6 +17,9 @@ import (
 
 // completeStatus adds what the gateway knows and the catalog does not.
 func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
+	if s.VolumeTotals == nil {
+		s.VolumeTotals = inventory.TotalsOf(s)
+	}
 	s.Ready = g.serving()
 	if !s.Ready && g.reason != "" {
 		s.Warnings = append(s.Warnings, warning.NoMaster.Newf("%s", g.reason))
@@ -54,7 +58,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if notice := upgrade.Of(s.Cluster, s.WorkerNodes, s.Workers).Notice(s.Cluster.GetSettings()); notice != nil {
 		s.Warnings = append(s.Warnings, notice)
 	}
-	if out := append(affected.Warnings(s), unscanned(s)...); len(out) > 0 {
+	if out := append(affected.Warnings(s.VolumeTotals), unscanned(s)...); len(out) > 0 {
 		s.Warnings, degraded = append(s.Warnings, out...), true
 	}
 	// The warnings of the licence say what to do.
@@ -129,12 +133,7 @@ func (g *Gateway) silentAmong(away []string) []string {
 
 // unscanned returns a warning if the scan after a recovery is not complete.
 func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
-	count := 0
-	for _, row := range s.Volumes {
-		if row.AwaitsScan() {
-			count++
-		}
-	}
+	count := s.VolumeTotals.AwaitScan
 	if count == 0 {
 		return nil
 	}

@@ -80,7 +80,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 		assert.Contains(t, w.Text, "files of tier 3 (rebuildable) ")
 	}
 	s.Warnings, s.Volumes = nil, []*messages.VolumeRow{s.Volumes[1], sealed(15, member("n-2", true, false))}
-	s.Volumes[1].Tier = 2
+	s.Volumes[1].Tier, s.VolumeTotals = 2, nil
 	g.completeStatus(s)
 	require.Len(t, s.Warnings, 2)
 	assert.Equal(t, warning.Critical, s.Warnings[0].Severity)

@@ -96,7 +96,9 @@ func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationRe
 		return
 	}
 	h.debt = m.Tiers
-	question := &messages.ClusterStatus{Header: &messages.Header{}, OpenVolumesOnly: true}
+	question := &messages.ClusterStatus{
+		Header: &messages.Header{}, OpenVolumesOnly: true, Select: &messages.VolumeSelection{},
+	}
 	ctx.Request(ctx.Runtime().Local(messages.GatewayPath), question)
 }
 

@@ -77,7 +77,7 @@ func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersR
 	}
 	if m.addressCheck.node != "" {
 		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
-			&messages.ClusterStatus{Header: &messages.Header{Request: addressRequest}})
+			&messages.ClusterStatus{Header: &messages.Header{Request: addressRequest}, Select: &messages.VolumeSelection{}})
 	}
 }
 

@@ -48,7 +48,7 @@ func newCluster(o Options) (*cluster, error) {
 	if !c.world.RunUntil(c.formed, time.Minute) {
 		return nil, fmt.Errorf("the real nodes did not form a cluster within a virtual minute")
 	}
-	c.swarm = &swarm{world: c.world, master: c.meter.node, interval: o.Interval}
+	c.swarm = &swarm{world: c.world, master: c.meter.node, interval: o.Interval, usedBytes: diskBytes / 2}
 	return c, nil
 }
 

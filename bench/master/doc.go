@@ -9,5 +9,5 @@
 // A turn includes decoding the message that came, the actor's work, encoding what it sends and handing that to the
 // simulated network. The baseline is a turn of an actor that decodes a heartbeat and answers it, and does nothing else.
 //
-// Read first: run.go (the phases), worker.go (what a simulated worker says).
+// Read first: run.go (the phases), volumes.go (runs with many volumes), worker.go (what a simulated worker says).
 package master

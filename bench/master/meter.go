@@ -25,11 +25,12 @@ type turns struct {
 
 type turnKey struct{ actor, message string }
 
-// meter adds up the turns of one node's actors.
+// meter adds up the turns of one node's actors, or of all nodes if node is empty.
 type meter struct {
 	node     model.NodeID
 	mode     mode
 	overhead time.Duration // of reading the clock
+	longest  time.Duration // of all turns
 	all      map[turnKey]*turns
 }
 
@@ -45,11 +46,11 @@ func newMeter() *meter {
 }
 
 // begin resets the meter and sets its mode.
-func (m *meter) begin(what mode) { m.mode, m.all = what, make(map[turnKey]*turns) }
+func (m *meter) begin(what mode) { m.mode, m.longest, m.all = what, 0, make(map[turnKey]*turns) }
 
 // around is the world's hook.
 func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
-	if m.mode == nothing || node != m.node {
+	if m.mode == nothing || m.node != "" && node != m.node {
 		turn()
 		return
 	}
@@ -74,6 +75,7 @@ func (m *meter) around(node model.NodeID, actor, message string, turn func()) {
 	took := threadTime() - before
 	t := m.of(actor, message)
 	t.Count++
+	m.longest = max(m.longest, took)
 	t.Processor += max(0, took-m.overhead)
 }
 

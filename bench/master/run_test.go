@@ -54,3 +54,18 @@ func TestWrite_SaysWhetherCostsGrewWithTheSize(t *testing.T) {
 	require.NoError(t, Write(&out, []Result{cost(1000, 10_000)}), "one size tells nothing about growth")
 	assert.NotContains(t, out.String(), "linear")
 }
+
+func TestRunVolumes_ANewMasterKnowsAllVolumesAndTheStatusCarriesNoRows(t *testing.T) {
+	r, err := RunVolumes(Options{Workers: 10, Seed: 3, Interval: 30 * time.Second}, 5000)
+	require.NoError(t, err)
+	assert.Less(t, r.StatusBytes, 20_000)
+	assert.Zero(t, r.Oversize)
+}
+
+func TestRunRepair_MoreThan32CopiesAreMadeAtATime(t *testing.T) {
+	const copies = 200
+	took, err := RunRepair(Options{Workers: 80, Seed: 3, Interval: time.Second}, copies)
+	require.NoError(t, err)
+	assert.Positive(t, took)
+	assert.Less(t, took, copies/32*(volumeBytes/copyBytesPerSecond)*time.Second, "32 at a time take this long")
+}

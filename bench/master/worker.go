@@ -1,8 +1,8 @@
 package master
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,39 +18,49 @@ import (
 )
 
 const (
-	greetAgain  = 500 * time.Millisecond // as a real member
-	reportEvery = time.Second            // of the disk, as a real worker
-	diskBytes   = 4 << 40
-	volumeStart = volume.DataStart // where an empty volume ends
+	greetAgain         = 500 * time.Millisecond // as a real member
+	reportEvery        = time.Second            // of the disk, as a real worker
+	diskBytes          = 4 << 40
+	volumeStart        = volume.DataStart // where an empty volume ends
+	reportPage         = 2000             // as a real worker
+	copyBytesPerSecond = 100 << 20        // that one worker receives
 )
 
 // worker is a stub of a worker. It has no actors and stores no data; two endpoints answer the master's messages.
 type worker struct {
-	swarm    *swarm
-	node     *sim.Node
-	number   int
-	raftID   uint64
-	cluster  string // that took it in
-	accepted bool
-	dead     bool
-	beats    uint64
-	lastBeat time.Time
-	master   *actor.PID                        // receives the disk reports
-	copies   map[uint64]*messages.VolumeReport // by volume, as a real worker would report them
+	swarm     *swarm
+	node      *sim.Node
+	number    int
+	raftID    uint64
+	cluster   string // that took it in
+	accepted  bool
+	dead      bool
+	beats     uint64
+	lastBeat  time.Time
+	master    *actor.PID                        // receives the disk reports
+	copies    map[uint64]*messages.VolumeReport // by volume, as a real worker would report them
+	loaded    []loadedCopy                      // further copies, by volume
+	copying   map[uint64]bool                   // by volume
+	busyUntil time.Duration                     // when the last of those is complete
 }
+
+// loadedCopy is a copy of a preloaded volume.
+type loadedCopy struct{ volume, replicaGen uint64 }
 
 // swarm is all simulated workers of a run.
 type swarm struct {
-	world    *sim.World
-	master   model.NodeID
-	interval time.Duration
-	workers  []*worker
-	accepted int
+	world     *sim.World
+	master    model.NodeID
+	interval  time.Duration
+	workers   []*worker
+	accepted  int
+	usedBytes uint64 // of each disk
 }
 
 // add boots one worker; it does nothing until it is told to join.
 func (s *swarm) add() *worker {
 	w := &worker{swarm: s, number: len(s.workers) + 1, raftID: s.world.Rand().Uint64() | 1}
+	w.copying = make(map[uint64]bool)
 	s.workers = append(s.workers, w)
 	w.node = s.world.Client(fmt.Sprintf("w-%05d", w.number))
 	registry := w.host().System().ProcessRegistry
@@ -96,6 +106,7 @@ var (
 	openVolumeName    = nameOf(&messages.OpenVolume{})
 	fenceVolumeName   = nameOf(&messages.FenceVolume{})
 	settleVolumeName  = nameOf(&messages.SettleVolume{})
+	masterReadyName   = nameOf(&messages.MasterReady{})
 	dropCopyName      = nameOf(&messages.DropCopy{})
 )
 
@@ -140,6 +151,13 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		// Real workers do not send their heartbeats in step.
 		phase := time.Duration(w.swarm.world.Rand().Int64N(int64(w.swarm.interval)))
 		w.host().StartTimer(phase, w.beat)
+	case masterReadyName:
+		if w.number > 1 {
+			return // one worker listens for all
+		}
+		if m := decode(e, &messages.MasterReady{}); m.Ready {
+			w.swarm.master = model.NodeID(m.Node)
+		}
 	case areYouThereName:
 		req := decode(e, &messages.AreYouThere{})
 		w.send(messages.MemberPath, sender, &messages.IAmHere{
@@ -177,9 +195,10 @@ func (w *worker) latencies() []*messages.PeerLatency {
 }
 
 func (w *worker) capacity() *messages.CapacityReport {
+	free := diskBytes - w.swarm.usedBytes
 	return &messages.CapacityReport{
-		Node: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: diskBytes / 2, UsedBytes: diskBytes / 2,
-		DiskType: "hdd", AcceptsWrites: true, WritableBytes: diskBytes / 2, IoLoad: 0.1, IoLoadKnown: true,
+		Node: string(w.node.ID()), TotalBytes: diskBytes, FreeBytes: free, UsedBytes: w.swarm.usedBytes,
+		DiskType: "hdd", AcceptsWrites: true, WritableBytes: free, IoLoad: 0.1, IoLoadKnown: true,
 	}
 }
 
@@ -200,20 +219,11 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 	node := string(w.node.ID())
 	switch e.GetType() {
 	case reportVolumesName:
-		req := decode(e, &messages.ReportVolumes{})
-		r := &messages.ReportVolumesReply{
-			Header: messages.ReplyHeader(req.Header), Node: node, Incarnation: 1, Capacity: w.capacity(),
-		}
-		for _, id := range slices.Sorted(maps.Keys(w.copies)) {
-			if len(req.Volumes) == 0 || slices.Contains(req.Volumes, id) {
-				r.Volumes = append(r.Volumes, w.copies[id])
-			}
-		}
-		w.send(messages.WorkerPath, sender, r)
+		w.send(messages.WorkerPath, sender, w.volumes(decode(e, &messages.ReportVolumes{})))
 		if w.master == nil {
-			w.master = actor.NewPID(sender.Address, messages.CoordinatorPath)
 			w.host().StartTimer(time.Duration(w.swarm.world.Rand().Int64N(int64(reportEvery))), w.report)
 		}
+		w.master = actor.NewPID(sender.Address, messages.CoordinatorPath)
 	case openVolumeName:
 		m := decode(e, &messages.OpenVolume{})
 		w.keep(&messages.VolumeReport{
@@ -233,7 +243,43 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 			Watermark: volumeStart, Digest: []byte("empty"),
 		})
 	case settleVolumeName:
-		m := decode(e, &messages.SettleVolume{})
+		w.settle(sender, decode(e, &messages.SettleVolume{}))
+	case dropCopyName:
+		m := decode(e, &messages.DropCopy{})
+		delete(w.copies, m.Volume)
+		w.send(messages.WorkerPath, sender, &messages.DropCopyReply{
+			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
+		})
+	}
+}
+
+// volumes returns the requested copies, or else one page of all copies.
+func (w *worker) volumes(req *messages.ReportVolumes) *messages.ReportVolumesReply {
+	r := &messages.ReportVolumesReply{
+		Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Capacity: w.capacity(),
+	}
+	for id, c := range w.copies { // sorted below
+		if len(req.Volumes) == 0 && id > req.After || slices.Contains(req.Volumes, id) {
+			r.Volumes = append(r.Volumes, c)
+		}
+	}
+	for i := 0; i < len(w.loaded) && len(req.Volumes) == 0; i++ {
+		if c := w.loaded[i]; c.volume > req.After {
+			r.Volumes = append(r.Volumes, &messages.VolumeReport{
+				Volume: c.volume, Tier: 1, Generation: 1, ReplicaGen: c.replicaGen, End: volumeBytes,
+				Watermark: volumeBytes, Fenced: true, Sealed: true,
+			})
+		}
+	}
+	slices.SortFunc(r.Volumes, func(a, b *messages.VolumeReport) int { return cmp.Compare(a.Volume, b.Volume) })
+	r.Volumes, r.More = r.Volumes[:min(len(r.Volumes), reportPage)], len(r.Volumes) > reportPage
+	return r
+}
+
+// settle completes a copy. The copies of jobs share copyBytesPerSecond, one after the other.
+func (w *worker) settle(sender *actor.PID, m *messages.SettleVolume) {
+	done := func() {
+		delete(w.copying, m.Volume)
 		w.keep(&messages.VolumeReport{
 			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: m.SealedEnd,
 			Watermark: m.SealedEnd, Fenced: true, Sealed: true,
@@ -244,14 +290,16 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		}
 		w.send(messages.WorkerPath, sender, &messages.SettleVolumeReply{
 			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Generation: m.Generation,
-			ReplicaGen: m.ReplicaGen, Node: node, End: m.SealedEnd, Digest: digest,
+			ReplicaGen: m.ReplicaGen, Node: string(w.node.ID()), End: m.SealedEnd, Digest: digest,
 		})
-	case dropCopyName:
-		m := decode(e, &messages.DropCopy{})
-		delete(w.copies, m.Volume)
-		w.send(messages.WorkerPath, sender, &messages.DropCopyReply{
-			Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
-		})
+	}
+	switch now := w.swarm.world.Elapsed(); {
+	case m.Job == 0 || w.copies[m.Volume] != nil:
+		done()
+	case !w.copying[m.Volume]:
+		w.copying[m.Volume] = true
+		w.busyUntil = max(w.busyUntil, now) + time.Duration(m.SealedEnd)*time.Second/copyBytesPerSecond
+		w.host().StartTimer(w.busyUntil-now, done)
 	}
 }
 

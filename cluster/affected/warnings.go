@@ -5,42 +5,43 @@ import (
 	"slices"
 	"strings"
 
-	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/cluster/replication"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
 
 // problems has the texts of the warnings about unreadable content.
 var problems = [...]struct {
+	state         messages.ContentState
 	kind          warning.Kind
 	cause, remedy string
 }{
-	{warning.ContentLost, "are lost with the disks that held them", "store them again"},
-	{warning.ContentStranded, "cannot be read until their workers are back", "start those workers"},
-	{warning.ContentDamaged, "are in a volume with no intact copy", "let the compaction job save the readable ones"},
+	{
+		messages.ContentState_CONTENT_LOST, warning.ContentLost,
+		"are lost with the disks that held them", "store them again",
+	},
+	{
+		messages.ContentState_CONTENT_STRANDED, warning.ContentStranded,
+		"cannot be read until their workers are back", "start those workers",
+	},
+	{
+		messages.ContentState_CONTENT_DAMAGED, warning.ContentDamaged,
+		"are in a volume with no intact copy", "let the compaction job save the readable ones",
+	},
 }
 
 // Warnings returns the warnings about live data that is lost, stranded or damaged. Tier 3 can be rebuilt, so it has
 // separate warnings, which are not critical.
-func Warnings(s *messages.ClusterStatusReply) (out []*messages.Warning) {
-	states := make(map[string]messages.WorkerState, len(s.Workers))
-	for i, node := range s.WorkerNodes {
-		states[node] = s.Workers[i].State
-	}
-	var tiers [len(problems)][]uint32
-	for _, row := range s.Volumes {
-		stands := replication.AvailabilityOf(row, func(node string) messages.WorkerState { return states[node] })
-		damaged := compaction.Damaged(row)
-		i := slices.Index([]bool{stands.Lost && !damaged, stands.Stranded && !damaged, damaged}, true)
-		if i >= 0 && row.LiveBytes > 0 && !slices.Contains(tiers[i], row.Tier) {
-			tiers[i] = append(tiers[i], row.Tier)
+func Warnings(totals *messages.VolumeTotals) (out []*messages.Warning) {
+	for _, p := range problems {
+		var tiers []uint32
+		for _, c := range totals.GetClasses() {
+			if c.Content == p.state && !slices.Contains(tiers, c.Tier) {
+				tiers = append(tiers, c.Tier)
+			}
 		}
-	}
-	for i, p := range problems {
 		var valuable []string
-		for _, t := range slices.Sorted(slices.Values(tiers[i])) {
+		for _, t := range tiers {
 			if model.Tier(t) != model.TierRebuildable {
 				valuable = append(valuable, fmt.Sprintf("tier %d (%s)", t, model.Tier(t).Name()))
 			}
@@ -49,7 +50,7 @@ func Warnings(s *messages.ClusterStatusReply) (out []*messages.Warning) {
 			out = append(out, p.kind.Newf("files of %s %s; %s ('%s' lists them)",
 				strings.Join(valuable, " and "), p.cause, p.remedy, p.kind.Command))
 		}
-		if len(valuable) < len(tiers[i]) {
+		if len(valuable) < len(tiers) {
 			kind := warning.Kind{Code: p.kind.Code, Severity: warning.Warning, Command: "tiercel replication drop"}
 			out = append(out, kind.Newf(
 				"files of tier 3 (rebuildable) %s; %s, or delete the unreadable files with '%s'",

@@ -28,6 +28,8 @@ type Catalog struct {
 	labels        map[string]int    // workers that have not left, by datacenter
 	volumes       map[uint64]*volume
 	order         []uint64 // ids of volumes, ascending
+	volumeIndex   volumeIndex
+	feed          volumeFeed
 	tenants       map[string]*tenant
 	sessions      map[uint64]*session
 	uploads       map[uint64]*upload

@@ -35,6 +35,7 @@ func NewAs(ix kv.Index, knows uint32) *Catalog {
 		lifecycle: map[string]lifecycle.Rules{},
 		expiry:    &messages.ExpiryRow{},
 	}
+	c.volumeIndex = newVolumeIndex()
 	ix.Ascend("", func(key, value string) bool {
 		c.hash.add(key, value)
 		return c.load(key, value)
@@ -42,7 +43,7 @@ func NewAs(ix kv.Index, knows uint32) *Catalog {
 	for _, u := range c.uploads {
 		c.deriveUpload(u)
 	}
-	c.removedAt = c.applied
+	c.removedAt, c.feed.floor = c.applied, c.applied
 	return c
 }
 

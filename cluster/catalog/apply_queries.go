@@ -25,13 +25,7 @@ func (c *Catalog) Volume(id uint64) (*messages.VolumeRow, bool) {
 }
 
 // Volumes returns the rows of all volumes by id. They are shared and never change.
-func (c *Catalog) Volumes() []*messages.VolumeRow {
-	rows := make([]*messages.VolumeRow, 0, len(c.order))
-	for _, id := range c.order {
-		rows = append(rows, c.volumes[id].view())
-	}
-	return rows
-}
+func (c *Catalog) Volumes() []*messages.VolumeRow { return c.volumeRows(c.order) }
 
 // Workers returns all workers by node id; rows[i] is the row of nodes[i]. Rows are shared and never change.
 func (c *Catalog) Workers() (nodes []string, rows []*messages.WorkerRow) {

@@ -47,6 +47,7 @@ func (c *Catalog) flush() {
 			c.set(r.key(), r.encoded(c))
 		}
 	}
+	c.publishVolumes()
 	clear(c.dirty)
 	c.dirty, c.charges = c.dirty[:0], nil
 	if c.expiryChanged {

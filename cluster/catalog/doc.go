@@ -35,6 +35,7 @@
 //	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
 //	worker     jobs                                   which workers exist, their states, and the jobs that move data
 //	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
+//	           feed index
 //	file       directory extents list                 whether a put, move or delete succeeds; what a listing returns
 //	upload     compose                                how staged extents or parts become one file
 //	version    gaps list locks rules timeline         which old versions are kept or locked, and which of them were
@@ -52,7 +53,7 @@
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,
-// cluster/release (the layout of releases), cluster/replication (which volumes can be read),
+// cluster/release (the layout of releases), cluster/replication (which volumes can be read), cluster/inventory,
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
 // cluster/settings (which settings are shares), cluster/upgrade (which version brought what), messages and store/kv.
 // Its tests also import cluster/affected.

@@ -55,6 +55,8 @@ func (c *Catalog) forgetVolume(v *volume) {
 	v.gone = true
 	c.remove(v.key())
 	delete(c.volumes, v.row.Id)
+	c.volumeIndex.remove(v)
+	c.recordChange(c.applying, v.row.Id)
 	if at, found := slices.BinarySearch(c.order, v.row.Id); found {
 		c.order = slices.Delete(c.order, at, at+1)
 	}

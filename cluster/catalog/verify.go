@@ -252,6 +252,7 @@ func (a *audit) caches() {
 			"from the rows")
 	}
 	compareCached(a, c.volumes, fresh.volumes)
+	a.volumeIndex(fresh)
 	compareCached(a, c.tenants, fresh.tenants)
 	compareCached(a, c.sessions, fresh.sessions)
 	compareCached(a, c.uploads, fresh.uploads)

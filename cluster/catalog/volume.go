@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -27,6 +28,11 @@ type volume struct {
 	marks
 	row    *messages.VolumeRow
 	shared *messages.VolumeRow // copy for readers; nil if the row has changed since
+
+	// As of the end of the last batch that changed the row:
+	changedAt uint64 // the log index; 0 if there was none since the catalog was loaded
+	share     inventory.Share
+	nodes     []string
 }
 
 func (v *volume) key() string               { return idKey(prefixVolume, v.row.Id) }
@@ -49,6 +55,7 @@ func (c *Catalog) changed(v *volume) {
 // addVolume adds a volume to the cache.
 func (c *Catalog) addVolume(v *volume) {
 	c.volumes[v.row.Id] = v
+	c.volumeIndex.add(v)
 	at, _ := slices.BinarySearch(c.order, v.row.Id)
 	c.order = slices.Insert(c.order, at, v.row.Id)
 	for _, lost := range v.row.Lost {

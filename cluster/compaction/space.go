@@ -12,7 +12,8 @@ import (
 
 // Space is what decides which dead space can be freed, and which must be.
 type Space struct {
-	Rows            []*messages.VolumeRow
+	Rows            []*messages.VolumeRow // all volumes, except those that Rest has counted
+	Rest            *Rest                 // may be nil; it must fit the fields below
 	Settings        *messages.Settings
 	Backups         []*messages.BackupPin
 	RunningMs       uint64 // the expiry clock
@@ -117,6 +118,26 @@ const maxReportedPins = 16
 // soonMs is how long a write may wait for the pin of a backup to expire.
 const soonMs = 20_000
 
+// lasting returns the backups that do not expire soon.
+func (s *Space) lasting() []*messages.BackupPin {
+	return slices.DeleteFunc(slices.Clone(s.Backups), func(b *messages.BackupPin) bool {
+		return b.ExpiresAtMs <= s.RunningMs+soonMs
+	})
+}
+
+func deadInCopies(row *messages.VolumeRow) uint64 { return deadBytes(row) * uint64(len(row.Members)) }
+
+// freeableBytes returns what compaction and eviction could soon free in all copies of a volume.
+func freeableBytes(row *messages.VolumeRow, evictable bool, lasting []*messages.BackupPin) uint64 {
+	switch {
+	case evictable && row.Tier == uint32(model.TierRebuildable):
+		return deadInCopies(row) + uint64(row.LiveBytes)*uint64(len(row.Members))
+	case Pinned(lasting, row):
+		return 0
+	}
+	return deadInCopies(row)
+}
+
 // Report sums up the dead space, and the pins that hold some of it.
 func (s *Space) Report() *messages.SpaceReport {
 	r, read := &messages.SpaceReport{}, s.read()
@@ -124,9 +145,12 @@ func (s *Space) Report() *messages.SpaceReport {
 	for kind := messages.PinKind_PIN_DOWNLOAD; kind <= messages.PinKind_PIN_BACKUP; kind++ {
 		r.ByKind = append(r.ByKind, &messages.SpaceReport_Pin{Kind: kind})
 	}
-	lasting := slices.DeleteFunc(slices.Clone(s.Backups), func(b *messages.BackupPin) bool {
-		return b.ExpiresAtMs <= s.RunningMs+soonMs
-	})
+	lasting, rest := s.lasting(), s.Rest
+	if rest == nil {
+		rest = NewRest(s)
+	}
+	r.DeadBytes, r.FreeableBytes, r.PinnedBytes = uint64(rest.dead), uint64(rest.freeable), uint64(rest.pinned)
+	r.ByKind[messages.PinKind_PIN_BACKUP-1].Bytes = uint64(rest.pinned)
 	dead, counted := make(map[uint64]uint64), make(map[[2]uint64]bool)
 	hold := func(pin *messages.SpaceReport_Pin, volume uint64) {
 		pin.Bytes += dead[volume]
@@ -136,12 +160,8 @@ func (s *Space) Report() *messages.SpaceReport {
 		}
 	}
 	for _, row := range s.Rows {
-		dead[row.Id] = deadBytes(row) * uint64(len(row.Members))
-		if s.Evictable && row.Tier == uint32(model.TierRebuildable) {
-			r.FreeableBytes += dead[row.Id] + uint64(row.LiveBytes)*uint64(len(row.Members))
-		} else if !Pinned(lasting, row) {
-			r.FreeableBytes += dead[row.Id]
-		}
+		dead[row.Id] = deadInCopies(row)
+		r.FreeableBytes += freeableBytes(row, s.Evictable, lasting)
 		wanted := s.freeable(row, Squeezed) && onShortDisk(row, s.Short)
 		if r.DeadBytes += dead[row.Id]; read[row.Id] || Pinned(s.Backups, row) {
 			r.PinnedBytes += dead[row.Id]
@@ -150,8 +170,9 @@ func (s *Space) Report() *messages.SpaceReport {
 			r.Reclaiming = r.Reclaiming || wanted && (s.freeable(row, Short) || onShortDisk(row, s.IsSqueezed))
 		}
 	}
-	for _, b := range s.Backups {
+	for i, b := range s.Backups {
 		pin := &messages.SpaceReport_Pin{Kind: messages.PinKind_PIN_BACKUP, Id: b.Id, UntilUnixMs: b.UntilUnixMs}
+		pin.Bytes = uint64(rest.byBackup[i])
 		for _, row := range s.Rows {
 			if Holds(b, row) {
 				hold(pin, row.Id)

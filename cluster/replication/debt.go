@@ -7,6 +7,9 @@ import (
 
 // debt counts volumes and missing copies by tier.
 func (p *planner) debt() (tiers [3]TierDebt) {
+	for i, n := range p.in.AtRest {
+		tiers[i].Sealed = n
+	}
 	for _, row := range p.in.Rows {
 		d := &tiers[tierIndex(row)]
 		switch row.State {

@@ -16,6 +16,7 @@ func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, byte
 	in.Jobs = withTrialJob(in.Jobs, key)
 	switch kind {
 	case messages.JobKind_DRAIN:
+		in.Rows = slices.Concat(in.Rows, in.restingOn(subject))
 		in.Workers = slices.Clone(in.Workers)
 		for i := range in.Workers {
 			if in.Workers[i].Node == subject {

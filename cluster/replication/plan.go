@@ -39,6 +39,7 @@ type planner struct {
 	nodes   []string // of workers, sorted
 	volumes []*volume
 	hosts   int                // of the workers that can hold copies
+	onHost  map[string]int     // how many of those workers each host has
 	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
 	jobs    jobs
 	// unfinished has the size of the copies that each worker is writing. free counts their written part twice, because
@@ -60,17 +61,17 @@ func newPlanner(in Input) *planner {
 		incoming: make(map[string]int), unfinished: make(map[string]float64),
 	}
 	p.jobs = newJobs(in.Jobs)
-	hosts := make(map[string]bool)
+	p.onHost = make(map[string]int)
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.workers[w.Node], p.free[w.Node] = w, float64(w.Free)
 		p.nodes = append(p.nodes, w.Node)
 		if canHold(w) {
-			hosts[w.Machine()] = true
+			p.onHost[w.Machine()]++
 		}
 	}
 	slices.Sort(p.nodes)
-	p.hosts = len(hosts)
+	p.hosts = len(p.onHost)
 	for c, on := range in.Settling { // sums: the order does not matter
 		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // an offline worker receives nothing
 			p.incoming[c.Node]++

@@ -119,22 +119,26 @@ func (p *planner) allMoves() (moves []move) {
 		bytes := float64(m.v.row.SealedEnd)
 		p.free[m.from] += bytes
 		p.free[m.to] -= bytes
-		held.moved[m.v] = true
+		held.moved[m.v.row.Id] = true
 		moves = append(moves, m)
 	}
 	return moves
 }
 
-// holders has the volumes of each node, the largest first, those that were moved, and the copies that no move would
-// improve. It is valid for one plan.
+// holders has the stable volumes of each node, those that were moved, and the copies that no move would improve. It is
+// valid for one plan.
 type holders struct {
-	byNode map[string][]*volume
-	moved  map[*volume]bool
-	fixed  map[Copy]bool
+	byNode   map[string][]*volume
+	complete map[string]bool // byNode also has the node's volumes at rest, and is sorted
+	moved    map[uint64]bool
+	fixed    map[Copy]bool
 }
 
 func newHolders(volumes []*volume) *holders {
-	h := &holders{byNode: make(map[string][]*volume), moved: make(map[*volume]bool), fixed: make(map[Copy]bool)}
+	h := &holders{
+		byNode: make(map[string][]*volume), complete: make(map[string]bool), moved: make(map[uint64]bool),
+		fixed: make(map[Copy]bool),
+	}
 	for _, v := range volumes {
 		if !v.isStable() {
 			continue
@@ -143,12 +147,21 @@ func newHolders(volumes []*volume) *holders {
 			h.byNode[m.Node] = append(h.byNode[m.Node], v)
 		}
 	}
-	for _, list := range h.byNode { // each for itself: the order does not matter
-		slices.SortFunc(list, func(a, b *volume) int {
+	return h
+}
+
+// movableOn returns the stable volumes of a node, the largest first.
+func (p *planner) movableOn(h *holders, node string) []*volume {
+	if !h.complete[node] {
+		h.complete[node] = true
+		for _, row := range p.in.restingOn(node) {
+			h.byNode[node] = append(h.byNode[node], p.classify(row))
+		}
+		slices.SortFunc(h.byNode[node], func(a, b *volume) int {
 			return cmp.Or(cmp.Compare(b.row.SealedEnd, a.row.SealedEnd), cmp.Compare(a.row.Id, b.row.Id))
 		})
 	}
-	return h
+	return h.byNode[node]
 }
 
 // isStable reports whether a volume needs no other change.
@@ -165,8 +178,8 @@ func (p *planner) nextMove(held *holders) (move, bool) {
 		if p.used(from)-p.used(emptiest) < threshold(p.in.Settings)/2 {
 			break
 		}
-		for _, v := range held.byNode[from] {
-			if held.moved[v] || held.fixed[Copy{v.row.Id, from}] {
+		for _, v := range p.movableOn(held, from) {
+			if held.moved[v.row.Id] || held.fixed[Copy{v.row.Id, from}] {
 				continue
 			}
 			if to := p.betterFor(v, from, nodes); to != "" {
@@ -182,7 +195,10 @@ func (p *planner) nextMove(held *holders) (move, bool) {
 // betterFor returns a better worker for the copy on from, or "" if it should stay.
 func (p *planner) betterFor(v *volume, from string, nodes []string) string {
 	helpful := make(map[string]bool)
-	for _, node := range nodes {
+	for _, node := range slices.Backward(nodes) {
+		if p.leastUsed(from)-p.used(node) < threshold(p.in.Settings)/2 {
+			break // the remaining nodes are fuller still
+		}
 		if node != from && p.improvesBalance(v, from, node) {
 			helpful[node] = true
 		}

@@ -151,13 +151,11 @@ func (p *planner) needed(v *volume, m *messages.VolumeMember) int {
 	if !m.Verified {
 		return 1
 	}
-	hosts := make(map[string]bool)
-	for _, node := range p.nodes {
-		if w := p.workers[node]; node != m.Node && canHold(w) {
-			hosts[w.Machine()] = true
-		}
+	hosts := p.hosts
+	if w := p.workers[m.Node]; w != nil && canHold(w) && p.onHost[w.Machine()] == 1 {
+		hosts--
 	}
-	return max(1, min(v.byTier, len(hosts)))
+	return max(1, min(v.byTier, hosts))
 }
 
 // giveUp plans to give up a copy, or first to read another one. It always returns true, because only one copy of a

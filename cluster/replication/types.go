@@ -26,8 +26,13 @@ type Copy struct {
 
 // Input is what a plan is made from.
 type Input struct {
-	Rows              []*messages.VolumeRow // all volumes, in all states
-	Workers           []Worker              // all workers in the catalog
+	// Rows has the volumes in all states. It may leave out those at Rest: AtRest then counts them by tier, and AtRestOn
+	// returns those with a copy on a node.
+	Rows     []*messages.VolumeRow
+	AtRest   [3]int
+	AtRestOn func(node string) []*messages.VolumeRow
+
+	Workers           []Worker // all workers in the catalog
 	Pins              []*messages.BackupPin
 	Tiers             []*messages.TierRow
 	ReplicationFactor int

@@ -12,7 +12,7 @@ import (
 type Input struct {
 	Node             string
 	Incarnation      uint64
-	Status           *messages.ClusterStatusReply // of the master, with all volumes
+	Status           *messages.ClusterStatusReply // of the master, with the volumes on Node
 	Voters, Learners []uint64                     // Raft ids, as the master has them
 	Joint            bool                         // a voter change is in progress
 	LogBehind        uint64                       // entries that this node has yet to apply

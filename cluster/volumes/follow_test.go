@@ -277,6 +277,11 @@ func TestPlan_EveryWorkerLeadsAVolumeOfEachTier(t *testing.T) {
 	}
 	c.converge(t)
 	assert.Len(t, c.on(3), 32, "each write looks at all of them, so there is a limit")
+	for i := 100; i < 160; i++ {
+		c.join(fmt.Sprintf("w%02d ssd", i))
+	}
+	c.converge(t)
+	assert.Len(t, c.on(3), 40, "the limit grows with the workers")
 }
 
 // A volume is sealed only when the one that takes its place takes writes, so that no write

@@ -37,23 +37,12 @@ func learnDebt(c *request.Call, a *api.ClusterStatus, r *messages.ClusterStatusR
 
 func noDebt() map[string]int64 { return map[string]int64{"1": 0, "2": 0, "3": 0} }
 
-// debtOfRows estimates the redundancy debt from the catalog: copies that are missing or not verified.
-func debtOfRows(r *messages.ClusterStatusReply) *api.StatusReplication {
-	d := &api.StatusReplication{DebtBytes: noDebt()}
-	for _, v := range r.Volumes {
-		if v.State == messages.VolumeState_RETIRING {
-			continue
-		}
-		whole := uint32(0)
-		for _, m := range v.Members {
-			if m.GetVerified() {
-				whole++
-			} else {
-				d.PendingOperations++
-			}
-		}
-		if wanted := copiesOf(r.Cluster, model.Tier(v.Tier)); whole < wanted && v.LiveBytes > 0 {
-			d.DebtBytes[strconv.Itoa(int(v.Tier))] += v.LiveBytes * int64(wanted-whole)
+// debtOfTotals estimates the redundancy debt from the catalog: copies that are missing or not verified.
+func debtOfTotals(r *messages.ClusterStatusReply) *api.StatusReplication {
+	d := &api.StatusReplication{DebtBytes: noDebt(), PendingOperations: r.VolumeTotals.GetUnverifiedCopies()}
+	for _, c := range r.VolumeTotals.GetClasses() {
+		if wanted := copiesOf(r.Cluster, model.Tier(c.Tier)); c.VerifiedCopies < wanted && c.LiveBytes > 0 {
+			d.DebtBytes[strconv.Itoa(int(c.Tier))] += c.LiveBytes * int64(wanted-c.VerifiedCopies)
 		}
 	}
 	return d

@@ -50,11 +50,11 @@ func lookUp[R messages.Answer](c *request.Call, query messages.Headed) (R, error
 
 // lastKnown returns the state in the catalog of this node, for an answer without a master. If there is none it returns
 // err, the error of the missing master.
-func lastKnown(c *request.Call, err error) (*messages.ClusterStatusReply, error) {
+func lastKnown(c *request.Call, err error, volumesOn ...string) (*messages.ClusterStatusReply, error) {
 	if model.CodeOf(err) != model.CodeNoMaster {
 		return nil, err
 	}
-	status, unknown := c.Env.Gateway.Status(c.Context())
+	status, unknown := c.Env.Gateway.Status(c.Context(), volumesOn...)
 	if unknown != nil || len(status.Workers) == 0 {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 		return reply, nil
 	}
 	noMaster := err
-	status, err := lastKnown(c, noMaster)
+	status, err := lastKnown(c, noMaster, id)
 	if err != nil {
 		return nil, err
 	}
@@ -86,11 +86,12 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 			continue
 		}
 		info := &messages.WorkerInfo{Node: node, Row: status.Workers[i], Role: roleUnknown, CandidateRank: -1}
+		if counts := status.VolumeTotals.GetByWorker(); i < len(counts) {
+			info.VolumeCount = counts[i]
+		}
 		for _, v := range status.Volumes {
-			for _, m := range v.Members {
-				if m.Node == node {
-					info.Volumes, info.VolumeCount = append(info.Volumes, v), info.VolumeCount+1
-				}
+			if v.MemberOn(node) != nil {
+				info.Volumes = append(info.Volumes, v)
 			}
 		}
 		last.Workers = append(last.Workers, info)

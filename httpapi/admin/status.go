@@ -74,7 +74,7 @@ func NewStatus(r *messages.ClusterStatusReply) *api.ClusterStatus {
 	a.License = newLicense(r.License)
 	a.Unchecked = r.Unchecked
 	if cluster != nil {
-		a.Replication = debtOfRows(r)
+		a.Replication = debtOfTotals(r)
 		a.StormBrake = &api.StormBrake{
 			Engaged: cluster.Brake.GetEngaged(), WouldMoveBytes: int64(cluster.Brake.GetWouldMoveBytes()),
 		}
@@ -174,9 +174,7 @@ func filesOf(r *messages.ClusterStatusReply) *api.StatusFiles {
 		f.Count += t.Files
 		f.LogicalBytes += t.UsedBytes
 	}
-	for _, v := range r.Volumes {
-		f.RawBytes += int64(v.CommittedEnd) * int64(len(v.Members))
-	}
+	f.RawBytes = r.VolumeTotals.GetRawBytes()
 	return f
 }
 

@@ -59,8 +59,8 @@ type Gateway interface {
 	// InstallLicense installs a signed licence. With ifNewer it must have been issued after the current one; otherwise
 	// kept is true.
 	InstallLicense(ctx context.Context, text string, ifNewer bool) (info *messages.LicenseInfo, kept bool, err error)
-	// Status returns what this node knows of the cluster.
-	Status(ctx context.Context) (*messages.ClusterStatusReply, error)
+	// Status returns what this node knows of the cluster, with at least the volumes on the given workers.
+	Status(ctx context.Context, volumesOn ...string) (*messages.ClusterStatusReply, error)
 	// Events returns a page of events; unchecked: from this node's catalog, while there is no master.
 	Events(ctx context.Context, q *messages.EventQuery) (page *messages.EventPage, unchecked bool, err error)
 	// History returns this node's copy of the cluster's history.

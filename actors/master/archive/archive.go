@@ -213,7 +213,7 @@ func (a *Archive) list(ctx *runtime.Context, after string) {
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: await(a, ctx, a.task, a.onListed),
 		Items: []*messages.LookupItem{
-			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{OpenVolumesOnly: true}}},
+			{Kind: &messages.LookupItem_Status{Status: &messages.ClusterStatus{Select: &messages.VolumeSelection{}}}},
 			{Kind: &messages.LookupItem_List{List: &messages.List{
 				Tenant: model.SystemTenant, After: after, Limit: model.MaxListLimit,
 			}}},

@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -31,9 +32,10 @@ type Compactor struct {
 	nodes      []string // workers, in order
 	workers    []*messages.WorkerRow
 	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
-	rows       map[uint64]*messages.VolumeRow
-	ids        []uint64             // of retiring volumes that no pin holds, in order
-	proposedAt map[uint64]time.Time // RetireVolume and DropVolume in flight, by volume
+	view       *inventory.View
+	rows       map[uint64]*messages.VolumeRow // of view
+	ids        []uint64                       // of retiring volumes that no pin holds, in order
+	proposedAt map[uint64]time.Time           // RetireVolume and DropVolume in flight, by volume
 
 	pass             *pass
 	window           uint64          // windowBytes, as of the newest rows
@@ -57,8 +59,9 @@ type due struct{}
 
 // New makes the actor.
 func New(cfg Config) *Compactor {
+	view := inventory.NewView()
 	return &Compactor{
-		Proposer: propose.New(), cfg: cfg, rows: make(map[uint64]*messages.VolumeRow),
+		Proposer: propose.New(), cfg: cfg, view: view, rows: view.Rows(),
 		proposedAt: make(map[uint64]time.Time), loggedUnreadable: make(map[uint64]bool),
 		readers: readers{nodes: make(map[string]*pinsOf)},
 	}
@@ -112,7 +115,7 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 func (c *Compactor) readRows(ctx *runtime.Context) {
 	c.next++
 	c.lookup = c.next
-	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.lookup, &messages.ClusterStatus{}))
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(c.lookup, c.view.Query()))
 }
 
 func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
@@ -133,16 +136,19 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if c.cluster.GetTerm() != c.cfg.Term || c.cluster.GetGeneration() != c.cfg.Generation {
 		return
 	}
+	if !c.follow(s) {
+		c.readRows(ctx)
+		return
+	}
 	c.job = nil
 	for _, job := range s.Jobs {
 		if job.Kind == messages.JobKind_COMPACTION && job.Active() {
 			c.job = job
 		}
 	}
-	c.askReaders(ctx, s.Volumes)
-	c.space.Rows, c.space.Settings, c.space.Backups = s.Volumes, c.cluster.GetSettings(), c.cluster.GetPins()
-	c.space.Readers, c.space.RunningMs, c.space.Evictable = c.readerPins(), s.Expiry.GetRunningMs(), s.Evictable
-	c.space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
+	c.space.Rows = c.view.Due()
+	c.askReaders(ctx, c.space.Rows)
+	c.space.Readers = c.readerPins()
 	needs := c.space.Needs(c.nodes)
 	evicting := s.Evictable && c.evict(ctx, needs)
 	c.space.Squeezed = make(map[string]bool)
@@ -160,12 +166,22 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
 }
 
+// follow updates the view, and reports whether it has caught up with the catalog.
+func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
+	space := &c.space
+	space.Settings, space.Backups = c.cluster.GetSettings(), c.cluster.GetPins()
+	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
+	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
+	if !space.Rest.Fits(space) {
+		space.Rest = rules.NewRest(space)
+		c.view.Judge(space.Rest)
+	}
+	c.view.Recheck(space.Rest.Learn(space, c.nodes))
+	return c.view.Apply(s)
+}
+
 // planVolumes retires the volumes that are worth compacting, and starts a pass over the retiring ones.
 func (c *Compactor) planVolumes(ctx *runtime.Context) {
-	clear(c.rows)
-	for _, row := range c.space.Rows {
-		c.rows[row.Id] = row
-	}
 	rows := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
 	c.ids = c.ids[:0]
 	var due []uint64

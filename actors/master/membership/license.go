@@ -90,7 +90,7 @@ func (ms *Membership) onInstallLicense(ctx *runtime.Context, m *messages.Install
 		return
 	}
 	ms.installs = append(ms.installs, w)
-	ms.readCatalog(ctx, len(ms.lists) > 0)
+	ms.readCatalog(ctx)
 }
 
 const maxInstalls = 100

@@ -162,14 +162,21 @@ func (ms *Membership) checkInterval() time.Duration {
 // in the mailbox, so they count.
 func (ms *Membership) onCheckDue(ctx *runtime.Context) {
 	ctx.After(ms.checkInterval(), checkDue{})
-	ms.readCatalog(ctx, len(ms.lists) > 0)
+	ms.readCatalog(ctx)
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.DescribeLog{Header: &messages.Header{}})
 }
 
-func (ms *Membership) readCatalog(ctx *runtime.Context, full bool) {
+// readCatalog reads the status, with the volumes of the workers about which an operator has asked.
+func (ms *Membership) readCatalog(ctx *runtime.Context) {
 	ms.lookup++
+	volumes := &messages.VolumeSelection{}
+	for _, w := range ms.lists {
+		if w.m.Node != "" && !slices.Contains(volumes.OnNodes, w.m.Node) {
+			volumes.OnNodes = append(volumes.OnNodes, w.m.Node)
+		}
+	}
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
-		messages.StatusLookup(ms.lookup, &messages.ClusterStatus{OpenVolumesOnly: !full}))
+		messages.StatusLookup(ms.lookup, &messages.ClusterStatus{Select: volumes}))
 }
 
 func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {

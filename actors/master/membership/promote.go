@@ -24,7 +24,7 @@ func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.Describ
 	}
 	ms.describes = append(ms.describes, request[*messages.DescribeMaster]{to: ctx.Sender(), m: m})
 	if len(ms.describes) == 1 {
-		ms.readCatalog(ctx, len(ms.lists) > 0)
+		ms.readCatalog(ctx)
 	}
 }
 

@@ -17,8 +17,8 @@ func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorker
 		return
 	}
 	ms.lists = append(ms.lists, request[*messages.ListWorkers]{to: ctx.Sender(), m: m})
-	if len(ms.lists) == 1 {
-		ms.readCatalog(ctx, true)
+	if len(ms.lists) == 1 || m.Node != "" { // the lookup in flight may lack this worker's volumes
+		ms.readCatalog(ctx)
 	}
 }
 

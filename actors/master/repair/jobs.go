@@ -133,7 +133,7 @@ func (r *Repair) compaction() []replication.JobView {
 	v := replication.JobView{
 		Key: key, ID: r.jobID(key), Cause: "volumes are mostly deleted content, very small, or damaged",
 	}
-	for _, row := range r.status.Volumes {
+	for _, row := range r.due {
 		if row.State == messages.VolumeState_RETIRING && !compaction.Emptied(row) {
 			v.RemainingBytes += uint64(max(0, row.LiveBytes))
 			v.RemainingItems++

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
 	"tiercel/cluster/pace"
 	"tiercel/cluster/placement"
@@ -28,10 +29,13 @@ type Repair struct {
 	step   uint64                       // id of the newest assignment
 	lookup uint64                       // number of the newest lookup in the catalog
 	status *messages.ClusterStatusReply // its newest answer; nil before the first
-	rows   map[uint64]*messages.VolumeRow
-	output replication.Output          // of the newest plan
-	scores *messages.ScoreWorkersReply // the newest; nil before the first
-	behind map[string]time.Time        // by node: when its copies changed, until its disk report is sure to show that
+	view   *inventory.View
+	rest   *replication.Rest              // the rule of view
+	rows   map[uint64]*messages.VolumeRow // of view
+	due    []*messages.VolumeRow          // the volumes that were not at rest for the newest plan
+	output replication.Output             // of the newest plan
+	scores *messages.ScoreWorkersReply    // the newest; nil before the first
+	behind map[string]time.Time           // by node: when its copies changed, until its disk report is sure to show that
 
 	copies           map[replication.Copy]*assignment // being settled or checked
 	failed           map[replication.Copy]*failure
@@ -39,9 +43,10 @@ type Repair struct {
 	creating         map[replication.JobKey]time.Time
 	granted          map[uint64][]grant // by job, within rateOver
 	sweeps           map[string]*sweep  // by node
-	scans            map[uint64]*scan   // by volume
-	operatorRequests []operatorRequest  // of operators, that wait for the catalog
-	inDebt           [3]time.Time       // since when each tier has lacked copies
+	sweepTurn        sweepTurn
+	scans            map[uint64]*scan  // by volume
+	operatorRequests []operatorRequest // of operators, that wait for the catalog
+	inDebt           [3]time.Time      // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
 	unread           map[uint64][]unreadFile // by volume
 	idleUntil        time.Time               // earliest next plan while the cluster is idle
@@ -81,7 +86,9 @@ const (
 
 // New makes the actor.
 func New(cfg Config) *Repair {
+	view := inventory.NewView()
 	return &Repair{
+		view: view, rows: view.Rows(),
 		editor: newEditor(cfg), behind: make(map[string]time.Time),
 		copies: make(map[replication.Copy]*assignment), failed: make(map[replication.Copy]*failure),
 		verified: make(map[replication.Copy]verifiedCopy), creating: make(map[replication.JobKey]time.Time),
@@ -146,7 +153,23 @@ func (r *Repair) onScores(ctx *runtime.Context, m *messages.ScoreWorkersReply) {
 		age := time.Duration(m.Workers[node].GetReportAgeMicros()) * time.Microsecond
 		return ctx.Now().Sub(changed)-age > r.cfg.ReconcileTick
 	})
-	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(r.lookup, &messages.ClusterStatus{}))
+	r.readChanges(ctx)
+}
+
+func (r *Repair) readChanges(ctx *runtime.Context) {
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), messages.StatusLookup(r.lookup, r.view.Query()))
+}
+
+// follow updates the view, and reports whether it has caught up with the catalog.
+func (r *Repair) follow(s *messages.ClusterStatusReply) bool {
+	if r.rest.Fits(s.Cluster) {
+		r.view.Recheck(r.rest.Learn(s.WorkerNodes, s.Workers))
+	} else {
+		r.rest = replication.NewRest(s.Cluster)
+		r.rest.Learn(s.WorkerNodes, s.Workers)
+		r.view.Judge(r.rest)
+	}
+	return r.view.Apply(s)
 }
 
 // reached reports whether a worker has reported its disk recently.
@@ -168,6 +191,10 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	if s.Cluster.GetTerm() != r.cfg.Term || s.Cluster.GetGeneration() != r.cfg.Generation || s.Error != nil {
 		return
 	}
+	if !r.follow(s) {
+		r.readChanges(ctx)
+		return
+	}
 	idle := r.status.GetApplied() == s.Applied &&
 		len(r.copies)+len(r.failed)+len(r.verified)+len(r.operatorRequests) == 0 &&
 		!slices.ContainsFunc(s.Jobs, (*messages.JobRow).Active)
@@ -176,10 +203,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		return // nothing has been logged, and only disks may have changed
 	}
 	r.idleUntil = ctx.Now().Add(restTicks * r.cfg.ReconcileTick)
-	r.status, r.rows = s, make(map[uint64]*messages.VolumeRow, len(s.Volumes))
-	for _, row := range s.Volumes {
-		r.rows[row.Id] = row
-	}
+	r.status, r.due = s, r.view.Due()
 	r.forget(ctx.Now())
 	r.output = replication.Plan(r.input(ctx))
 	r.noteDebt(ctx.Now())
@@ -214,7 +238,8 @@ func (r *Repair) forget(now time.Time) {
 func (r *Repair) input(ctx *runtime.Context) replication.Input {
 	now := ctx.Now()
 	in := replication.Input{
-		Rows: r.status.Volumes, Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
+		Rows: r.due, AtRest: r.rest.ByTier, AtRestOn: r.view.AtRestOn,
+		Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
 		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
 		Weights:           placement.WeightsOf(r.scores), Jobs: r.remembered(now),
 		Settings: r.status.Cluster.Settings,

@@ -62,7 +62,7 @@ func (r *Repair) adoptRecovered(
 
 // reportAbsent records which of the copies that a recovered catalog expects on a worker are not there.
 func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
-	for _, row := range r.status.Volumes {
+	for _, row := range r.due {
 		if row.MemberOn(node).GetUnreported() && !r.predatesRecovery(s.reports[row.Id]) {
 			r.Propose(ctx, &messages.Command{Kind: &messages.Command_AdoptVolume{AdoptVolume: &messages.AdoptVolume{
 				Volume: row.Id, Copies: []*messages.MemberRef{{Node: node}},
@@ -76,7 +76,7 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
 func (r *Repair) scanVolumes(ctx *runtime.Context) {
 	now := ctx.Now()
 	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain })
-	for _, row := range r.status.Volumes {
+	for _, row := range r.due {
 		from, below, ok := row.NextUnscanned()
 		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans {
 			continue

@@ -27,12 +27,28 @@ type sweep struct {
 // message was lost, the master changed, or the disk was offline.
 const sweepEveryTicks = 30
 
+// sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
+// as many copies, the pause between two sweeps of a worker grows instead of the master's load.
+const sweptPerTick = 4000
+
+// sweepTurn shares sweptPerTick among the workers.
+type sweepTurn struct {
+	at    time.Time // no sweep begins before
+	first int       // index of the worker that has waited longest
+}
+
 // sweepCopies asks one worker after the other for all its copies. It compares them with a read of the catalog that
 // began after the answer.
 func (r *Repair) sweepCopies(ctx *runtime.Context) {
-	now := ctx.Now()
-	for i, node := range r.status.WorkerNodes {
-		state := r.status.Workers[i].State
+	now, turn, nodes := ctx.Now(), &r.sweepTurn, r.status.WorkerNodes
+	if earliest := now.Add(-r.cfg.ReconcileTick); turn.at.Before(earliest) {
+		turn.at = earliest
+	}
+	first, waits := turn.first, false
+	turn.first = 0
+	for n := range nodes {
+		i := (first + n) % len(nodes)
+		node, state := nodes[i], r.status.Workers[i].State
 		if state != messages.WorkerState_HEALTHY || !r.reached(node) {
 			continue
 		}
@@ -47,11 +63,14 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 			*s = sweep{next: now.Add(sweepEveryTicks * r.cfg.ReconcileTick), finishedAt: now}
 		case s.whole:
 		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain:
-		case now.Before(s.next):
+		case now.Before(s.next), waits:
+		case now.Before(turn.at):
+			turn.first, waits = i, true
 		default:
 			*s = sweep{
 				reports: make(map[uint64]*messages.VolumeReport), before: r.verifiedOn(node), finishedAt: s.finishedAt,
 			}
+			turn.at = turn.at.Add(time.Duration(len(s.before)) * r.cfg.ReconcileTick / sweptPerTick)
 			r.requestPage(ctx, node, s, 0)
 		}
 	}
@@ -59,9 +78,9 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 
 func (r *Repair) verifiedOn(node string) map[uint64]*messages.VolumeMember {
 	out := make(map[uint64]*messages.VolumeMember)
-	for id, row := range r.rows {
+	for _, row := range r.view.On(node) {
 		if m := row.MemberOn(node); m != nil && m.Verified && row.State != messages.VolumeState_OPEN {
-			out[id] = m
+			out[row.Id] = m
 		}
 	}
 	return out

@@ -56,7 +56,7 @@ func (s *serving) Started(ctx context.Context) (bool, string) {
 
 // lag compares this node with the master's catalog.
 func (s *serving) lag(ctx context.Context) startup.Lag {
-	status, err := s.client.Status(ctx)
+	status, err := s.client.Status(ctx, string(s.data.Dir.Identity().NodeID))
 	conf := &raftpb.ConfState{}
 	if err != nil || status.Unchecked || proto.Unmarshal(status.ConfState, conf) != nil {
 		return startup.Lag{Reason: "no master answers"}

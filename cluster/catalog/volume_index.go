@@ -1,0 +1,120 @@
+package catalog
+
+import (
+	"maps"
+	"slices"
+
+	"tiercel/cluster/inventory"
+	"tiercel/messages"
+)
+
+// volumeIndex answers the status without a scan of all volumes. It is derived from the rows at the end of each batch,
+// and is not part of the state: no rule may read it.
+type volumeIndex struct {
+	open   map[uint64]bool
+	byNode inventory.ByNode
+	totals inventory.Totals
+	// states has the workers that totals counts as not healthy. VolumeTotals brings it up to date.
+	states map[string]messages.WorkerState
+}
+
+func newVolumeIndex() volumeIndex {
+	return volumeIndex{
+		open: make(map[uint64]bool), byNode: make(inventory.ByNode), states: make(map[string]messages.WorkerState),
+	}
+}
+
+func (x *volumeIndex) state(node string) messages.WorkerState {
+	if s, ok := x.states[node]; ok {
+		return s
+	}
+	return messages.WorkerState_HEALTHY
+}
+
+// add enters a new volume.
+func (x *volumeIndex) add(v *volume) {
+	x.totals.Add(v.share, 1)
+	x.update(v)
+}
+
+// update enters the present row of a volume.
+func (x *volumeIndex) update(v *volume) {
+	x.totals.Add(v.share, -1)
+	v.share = inventory.ShareOf(v.row, x.state)
+	x.totals.Add(v.share, 1)
+	if v.row.State == messages.VolumeState_OPEN {
+		x.open[v.row.Id] = true
+	} else {
+		delete(x.open, v.row.Id)
+	}
+	if !slices.EqualFunc(v.nodes, v.row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Node }) {
+		nodes := v.row.Nodes()
+		x.byNode.Move(v.row.Id, v.nodes, nodes)
+		v.nodes = nodes
+	}
+}
+
+func (x *volumeIndex) remove(v *volume) {
+	x.totals.Add(v.share, -1)
+	delete(x.open, v.row.Id)
+	x.byNode.Move(v.row.Id, v.nodes, nil)
+}
+
+// publishVolumes enters the volumes that the batch has changed into the index and the change feed.
+func (c *Catalog) publishVolumes() {
+	for _, r := range c.dirty {
+		if v, ok := r.(*volume); ok && !v.gone {
+			c.volumeIndex.update(v)
+			v.changedAt = c.applied
+			c.recordChange(c.applied, v.row.Id)
+		}
+	}
+}
+
+// OpenVolumes returns the rows of the open volumes by id.
+func (c *Catalog) OpenVolumes() []*messages.VolumeRow {
+	return c.volumeRows(slices.Sorted(maps.Keys(c.volumeIndex.open)))
+}
+
+// VolumesOn returns the rows of the volumes with a member on any of the nodes, by id.
+func (c *Catalog) VolumesOn(nodes ...string) []*messages.VolumeRow {
+	var ids []uint64
+	for _, node := range nodes {
+		ids = append(ids, c.volumeIndex.byNode[node]...)
+	}
+	slices.Sort(ids)
+	return c.volumeRows(slices.Compact(ids))
+}
+
+func (c *Catalog) volumeRows(ids []uint64) []*messages.VolumeRow {
+	rows := make([]*messages.VolumeRow, 0, len(ids))
+	for _, id := range ids {
+		rows = append(rows, c.volumes[id].view())
+	}
+	return rows
+}
+
+// VolumeTotals returns the sums over all volumes, and the number of volumes on each of the nodes.
+func (c *Catalog) VolumeTotals(nodes []string) *messages.VolumeTotals {
+	x := &c.volumeIndex
+	for node, ids := range x.byNode { // sums: the order does not matter
+		if state := c.workers[node].GetState(); state != x.state(node) {
+			if x.states[node] = state; state == messages.WorkerState_HEALTHY {
+				delete(x.states, node)
+			}
+			for _, id := range ids {
+				x.update(c.volumes[id])
+			}
+		}
+	}
+	return x.totals.Message(nodes, x.byNode)
+}
+
+// volumeIndex checks the index against that of a catalog that was just loaded from the same rows.
+func (a *audit) volumeIndex(fresh *Catalog) {
+	have, want := &a.c.volumeIndex, &fresh.volumeIndex
+	if !maps.Equal(have.open, want.open) || !maps.EqualFunc(have.byNode, want.byNode, slices.Equal) ||
+		!sameRow(a.c.VolumeTotals(nil), fresh.VolumeTotals(nil)) {
+		a.problem("the index or the totals of the volumes differ from the rows")
+	}
+}

@@ -1,0 +1,109 @@
+package inventory
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+// Share is what one volume adds to the Totals.
+type Share struct {
+	class      class
+	liveBytes  int64 // 0 if it is retiring
+	rawBytes   int64
+	unverified int32 // 0 if it is retiring
+	awaitsScan bool
+}
+
+// class groups the volumes whose sums are reported together.
+type class struct {
+	tier, verified uint32
+	content        messages.ContentState // of the live data; zero if all of it can be read
+}
+
+// ShareOf returns the share of a volume. state returns the state of a worker.
+func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerState) Share {
+	s := Share{
+		class: class{tier: row.Tier}, rawBytes: int64(row.CommittedEnd) * int64(len(row.Members)),
+		awaitsScan: row.AwaitsScan(),
+	}
+	for _, m := range row.Members {
+		if m.GetVerified() {
+			s.class.verified++
+		}
+	}
+	if row.State != messages.VolumeState_RETIRING {
+		s.liveBytes, s.unverified = max(0, row.LiveBytes), int32(len(row.Members))-int32(s.class.verified)
+	}
+	switch stands := replication.AvailabilityOf(row, state); {
+	case row.LiveBytes <= 0:
+	case compaction.Damaged(row):
+		s.class.content = messages.ContentState_CONTENT_DAMAGED
+	case stands.Lost:
+		s.class.content = messages.ContentState_CONTENT_LOST
+	case stands.Stranded:
+		s.class.content = messages.ContentState_CONTENT_STRANDED
+	}
+	return s
+}
+
+// Totals sums the shares of volumes. The zero value is empty.
+type Totals struct {
+	classes                          map[class]classSum
+	rawBytes, unverified, awaitsScan int64
+}
+
+type classSum struct{ volumes, liveBytes int64 }
+
+// Add adds a share (sign 1), or subtracts it (sign -1).
+func (t *Totals) Add(s Share, sign int64) {
+	t.rawBytes += sign * s.rawBytes
+	t.unverified += sign * int64(s.unverified)
+	if s.awaitsScan {
+		t.awaitsScan += sign
+	}
+	if t.classes == nil {
+		t.classes = make(map[class]classSum)
+	}
+	sum := t.classes[s.class]
+	if t.classes[s.class] = (classSum{sum.volumes + sign, sum.liveBytes + sign*s.liveBytes}); sum.volumes+sign == 0 {
+		delete(t.classes, s.class)
+	}
+}
+
+// Message returns the totals, and how many volumes each of the nodes has.
+func (t *Totals) Message(nodes []string, byNode ByNode) *messages.VolumeTotals {
+	m := &messages.VolumeTotals{
+		RawBytes: t.rawBytes, UnverifiedCopies: t.unverified, AwaitScan: t.awaitsScan,
+		ByWorker: make([]uint64, len(nodes)),
+	}
+	for i, node := range nodes {
+		m.ByWorker[i] = uint64(len(byNode[node]))
+	}
+	for _, c := range slices.SortedFunc(maps.Keys(t.classes), func(a, b class) int {
+		return cmp.Or(cmp.Compare(a.tier, b.tier), cmp.Compare(a.verified, b.verified), int(a.content-b.content))
+	}) {
+		m.Classes = append(m.Classes, &messages.VolumeTotals_Class{
+			Tier: c.tier, VerifiedCopies: c.verified, Content: c.content, LiveBytes: t.classes[c].liveBytes,
+		})
+	}
+	return m
+}
+
+// TotalsOf sums the rows of a status. A master of an older version sends all rows instead of totals.
+func TotalsOf(s *messages.ClusterStatusReply) *messages.VolumeTotals {
+	states := make(map[string]messages.WorkerState, len(s.Workers))
+	for i, node := range s.WorkerNodes {
+		states[node] = s.Workers[i].State
+	}
+	totals, byNode := Totals{}, make(ByNode)
+	for _, row := range s.Volumes {
+		totals.Add(ShareOf(row, func(node string) messages.WorkerState { return states[node] }), 1)
+		byNode.Move(row.Id, nil, row.Nodes())
+	}
+	return totals.Message(s.WorkerNodes, byNode)
+}

@@ -1,0 +1,130 @@
+package inventory
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"tiercel/messages"
+)
+
+// Rule says which volumes need no attention, and keeps sums over them.
+type Rule interface {
+	// AtRest reports whether a volume needs no attention.
+	AtRest(row *messages.VolumeRow) bool
+	// Count adds a volume at rest to the sums (sign 1), or subtracts it (sign -1).
+	Count(row *messages.VolumeRow, sign int64)
+}
+
+// View is a copy of the catalog's volume rows. Call Judge before the first Apply.
+type View struct {
+	cursor *messages.VolumeCursor
+	rule   Rule
+	rows   map[uint64]*messages.VolumeRow
+	due    map[uint64]*messages.VolumeRow // the rows that are not at rest
+	byNode ByNode
+}
+
+// NewView returns an empty view.
+func NewView() *View {
+	return &View{
+		cursor: &messages.VolumeCursor{}, rows: make(map[uint64]*messages.VolumeRow),
+		due: make(map[uint64]*messages.VolumeRow), byNode: make(ByNode),
+	}
+}
+
+// Query returns the request for the status and the changes that the view lacks.
+func (v *View) Query() *messages.ClusterStatus {
+	return &messages.ClusterStatus{Select: &messages.VolumeSelection{ChangedSince: v.cursor}}
+}
+
+// Apply takes the answer to the newest Query, and reports whether the view now equals the catalog at s.Applied. If not,
+// the caller must query again before it decides anything.
+func (v *View) Apply(s *messages.ClusterStatusReply) (complete bool) {
+	if !s.Changes.GetContinues() {
+		clear(v.byNode)
+		for id := range v.rows { // sums: the order does not matter
+			v.put(id, nil)
+		}
+	}
+	for _, id := range s.Changes.GetDropped() {
+		v.put(id, nil)
+	}
+	for _, row := range s.Volumes {
+		v.put(row.Id, row)
+	}
+	v.cursor = cmp.Or(s.Changes.GetNext(), &messages.VolumeCursor{})
+	return !s.Changes.GetMore()
+}
+
+// put replaces the row of a volume. A nil row removes it.
+func (v *View) put(id uint64, row *messages.VolumeRow) {
+	old := v.rows[id]
+	v.byNode.Move(id, old.Nodes(), row.Nodes())
+	if old != nil {
+		v.withdraw(old)
+	}
+	if row == nil {
+		delete(v.rows, id)
+		return
+	}
+	v.rows[id] = row
+	v.classify(row)
+}
+
+func (v *View) classify(row *messages.VolumeRow) {
+	if v.rule.AtRest(row) {
+		v.rule.Count(row, 1)
+	} else {
+		v.due[row.Id] = row
+	}
+}
+
+// withdraw is the inverse of classify.
+func (v *View) withdraw(row *messages.VolumeRow) {
+	if v.due[row.Id] == nil {
+		v.rule.Count(row, -1)
+	}
+	delete(v.due, row.Id)
+}
+
+// Judge applies a new rule, whose sums are zero, to all volumes.
+func (v *View) Judge(rule Rule) {
+	v.rule = rule
+	clear(v.due)
+	for _, row := range v.rows { // a set and sums: the order does not matter
+		v.classify(row)
+	}
+}
+
+// Recheck applies the rule again to the volumes of nodes about which it has learned something new.
+func (v *View) Recheck(nodes []string) {
+	for _, node := range nodes {
+		for _, row := range v.On(node) {
+			v.withdraw(row)
+			v.classify(row)
+		}
+	}
+}
+
+// Rows returns all rows by id. The map stays current, and must not be changed.
+func (v *View) Rows() map[uint64]*messages.VolumeRow { return v.rows }
+
+// Due returns the volumes that need attention, by id.
+func (v *View) Due() []*messages.VolumeRow {
+	return slices.SortedFunc(maps.Values(v.due), func(a, b *messages.VolumeRow) int { return cmp.Compare(a.Id, b.Id) })
+}
+
+// On returns the volumes with a member on a node, by id.
+func (v *View) On(node string) []*messages.VolumeRow {
+	rows := make([]*messages.VolumeRow, 0, len(v.byNode[node]))
+	for _, id := range v.byNode[node] {
+		rows = append(rows, v.rows[id])
+	}
+	return rows
+}
+
+// AtRestOn is On without the volumes that need attention.
+func (v *View) AtRestOn(node string) []*messages.VolumeRow {
+	return slices.DeleteFunc(v.On(node), func(row *messages.VolumeRow) bool { return v.due[row.Id] != nil })
+}

@@ -1,0 +1,73 @@
+package replication
+
+import (
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// Rest is the rule for the volumes that a plan need not look at: sealed, with exactly the wanted copies, all of them
+// intact and on separate hosts that stay. Only a rebalance, or the dry run of a drain, moves such a volume.
+type Rest struct {
+	ByTier  [3]int // volumes at rest, by tier
+	cluster *messages.ClusterRow
+	hosts   map[string]string // of the workers that can hold copies; "" without a label
+}
+
+// NewRest returns the rule for the tiers of a cluster. It knows no workers yet.
+func NewRest(cluster *messages.ClusterRow) *Rest {
+	return &Rest{cluster: cluster, hosts: make(map[string]string)}
+}
+
+// Fits reports whether the tiers still want the same numbers of copies. A nil rule fits nothing.
+func (r *Rest) Fits(cluster *messages.ClusterRow) bool {
+	return r != nil && !slices.ContainsFunc(model.Tiers[:], func(t model.Tier) bool {
+		return tier.Wanted(cluster.Tiers, t, int(cluster.ReplicationFactor)) !=
+			tier.Wanted(r.cluster.Tiers, t, int(r.cluster.ReplicationFactor))
+	})
+}
+
+// Learn takes the rows of all workers, and returns the workers whose volumes must be checked again.
+func (r *Rest) Learn(nodes []string, rows []*messages.WorkerRow) (changed []string) {
+	for i, node := range nodes {
+		host, held := r.hosts[node]
+		switch holds := present(rows[i].State) && !rows[i].Draining; {
+		case holds && (!held || host != rows[i].Host):
+			r.hosts[node], changed = rows[i].Host, append(changed, node)
+		case !holds && held:
+			delete(r.hosts, node)
+			changed = append(changed, node)
+		}
+	}
+	return changed
+}
+
+// AtRest reports whether a volume needs neither a plan nor a scan.
+func (r *Rest) AtRest(row *messages.VolumeRow) bool {
+	if row.State != messages.VolumeState_SEALED || row.SealedEnd == 0 || len(row.Lost) > 0 || row.AwaitsScan() ||
+		len(row.Members) != tier.WantedOf(row, r.cluster.Tiers, int(r.cluster.ReplicationFactor)) {
+		return false
+	}
+	hosts := make([]string, 0, 8)
+	for _, m := range row.Members {
+		host, holds := r.hosts[m.Node]
+		if !holds || !m.Verified || m.Damaged || host != "" && slices.Contains(hosts, host) {
+			return false
+		}
+		hosts = append(hosts, host)
+	}
+	return len(hosts) > 0
+}
+
+// Count adds a volume at rest to the count of its tier, or subtracts it.
+func (r *Rest) Count(row *messages.VolumeRow, sign int64) { r.ByTier[tierIndex(row)] += int(sign) }
+
+// restingOn returns the volumes at rest with a copy on a node.
+func (in *Input) restingOn(node string) []*messages.VolumeRow {
+	if in.AtRestOn == nil {
+		return nil
+	}
+	return in.AtRestOn(node)
+}
