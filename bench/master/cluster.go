@@ -64,9 +64,10 @@ func (c *cluster) addReal(number int, random *rand.Rand, interval time.Duration)
 		opt.HeartbeatInterval, opt.HandOverAfter = interval, 0
 		opt.License = signed.DevelopmentSet(license.Enterprise, c.world.Now())
 		opt.CatalogLoaded = func(cat *rules.Catalog, conf func() *raftpb.ConfState) { r.catalog, r.conf = cat, conf }
+		// Stubs cannot follow a real primary, so they must add no failure domain to a volume of the voters.
 		opt.Worker = &messages.WorkerRow{
-			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: "rack-m", Address: string(rt.Node()),
-			Version: "bench", Incarnation: rt.Incarnation(),
+			DiskType: "nvme", Host: fmt.Sprintf("host-m-%d", number), Rack: fmt.Sprintf("rack-m-%d", number),
+			Dc: "dc-1", Address: string(rt.Node()), Version: "bench", Incarnation: rt.Incarnation(),
 		}
 		if number > 1 {
 			opt.Join = []string{"m-1"}

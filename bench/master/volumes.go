@@ -45,9 +45,6 @@ func withWorkers(o Options, measure func(*cluster) error) error {
 	if err != nil {
 		return err
 	}
-	for _, r := range c.real {
-		r.node.FS().SetCapacity(voterDiskBytes)
-	}
 	c.swarm.usedBytes = 0 // as empty as the voters, or a rebalance would be measured
 	for range o.Workers {
 		c.swarm.add()
@@ -193,6 +190,9 @@ func (c *cluster) status(r *VolumesResult) error {
 // its volumes have three verified copies elsewhere.
 func RunRepair(o Options, copies int) (took time.Duration, err error) {
 	err = withWorkers(o, func(c *cluster) error {
+		for _, r := range c.real {
+			r.node.FS().SetCapacity(voterDiskBytes)
+		}
 		lost := c.swarm.workers[len(c.swarm.workers)-1]
 		lost.dead = true
 		if err := c.preload(copies * o.Workers / 3); err != nil {

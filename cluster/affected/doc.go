@@ -5,6 +5,6 @@
 // It uses only the catalog. All files of a damaged volume are listed, because only its workers know which records are
 // bad.
 //
-// A file has the state of its worst piece. Read Files first. Warnings words the same facts for the status, with
-// cluster/warning.
+// A file has the state of its worst piece. Read Files first. Warnings words the same facts from the totals of the
+// status, with cluster/warning.
 package affected

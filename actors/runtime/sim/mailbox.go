@@ -147,12 +147,12 @@ func (m *mailbox) seal(message any) letter {
 	if e, ok := inner.(*messages.Envelope); ok {
 		return letter{msg: message, bytes: e.GetPayload()} // made for this delivery alone
 	}
+	if m.proc.world.options.ShareLocal {
+		return letter{msg: message} // a live node does not encode it either
+	}
 	bytes, err := proto.MarshalOptions{Deterministic: true}.Marshal(msg)
 	if err != nil {
 		panic(fmt.Sprintf("message %T to %s cannot be encoded: %v", msg, m.name, err))
-	}
-	if m.proc.world.options.ShareLocal {
-		return letter{msg: message, bytes: bytes}
 	}
 	copied := msg.ProtoReflect().New().Interface()
 	if err := proto.Unmarshal(bytes, copied); err != nil {
