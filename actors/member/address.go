@@ -76,8 +76,9 @@ func (m *Member) onExpectedWorker(ctx *runtime.Context, r *messages.ListWorkersR
 		m.addressCheck.node = ""
 	}
 	if m.addressCheck.node != "" {
-		ctx.Request(ctx.Runtime().Local(messages.GatewayPath),
-			&messages.ClusterStatus{Header: &messages.Header{Request: addressRequest}, Select: &messages.VolumeSelection{}})
+		ctx.Request(ctx.Runtime().Local(messages.GatewayPath), &messages.ClusterStatus{
+			Header: &messages.Header{Request: addressRequest}, Select: &messages.VolumeSelection{},
+		})
 	}
 }
 

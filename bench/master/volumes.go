@@ -54,7 +54,8 @@ func withWorkers(o Options, measure func(*cluster) error) error {
 	}
 	c.world.Run(5 * time.Second)
 	level := func() bool {
-		return !slices.ContainsFunc(c.real, func(r *realNode) bool { return r.catalog.Applied() != c.catalog().Applied() })
+		applied := c.catalog().Applied()
+		return !slices.ContainsFunc(c.real, func(r *realNode) bool { return r.catalog.Applied() != applied })
 	}
 	if !c.world.RunUntil(level, time.Minute) {
 		return errors.New("the voters did not reach the same applied index")
@@ -85,7 +86,8 @@ func (c *cluster) preload(volumes int) error {
 				SealedEnd: volumeBytes, LiveBytes: volumeBytes * 9 / 10, Digest: []byte("full"),
 			}
 			for _, w := range holders[i] {
-				rows[i].Members = append(rows[i].Members, &messages.VolumeMember{Node: string(w.node.ID()), Verified: true})
+				rows[i].Members = append(rows[i].Members,
+					&messages.VolumeMember{Node: string(w.node.ID()), Verified: true})
 			}
 		}
 		r.catalog.Preload(rows)

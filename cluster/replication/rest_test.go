@@ -10,7 +10,9 @@ import (
 
 // planWithoutRest plans as the master does, without the volumes at rest. It panics if they would change the plan.
 func planWithoutRest(all replication.Input) replication.Output {
-	rest := replication.NewRest(&messages.ClusterRow{Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor)})
+	rest := replication.NewRest(&messages.ClusterRow{
+		Tiers: all.Tiers, ReplicationFactor: uint32(all.ReplicationFactor),
+	})
 	for _, w := range all.Workers {
 		rest.Learn([]string{w.Node}, []*messages.WorkerRow{{State: w.State, Draining: w.Draining, Host: w.Host}})
 	}

@@ -32,7 +32,7 @@ type Repair struct {
 	view   *inventory.View
 	rest   *replication.Rest              // the rule of view
 	rows   map[uint64]*messages.VolumeRow // of view
-	due    []*messages.VolumeRow          // the volumes that were not at rest for the newest plan
+	due    []*messages.VolumeRow          // not at rest, as of the newest plan
 	output replication.Output             // of the newest plan
 	scores *messages.ScoreWorkersReply    // the newest; nil before the first
 	behind map[string]time.Time           // by node: when its copies changed, until its disk report is sure to show that
