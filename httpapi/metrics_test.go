@@ -17,7 +17,7 @@ type troubledMaster struct {
 	unchecked bool
 }
 
-func (m *troubledMaster) Status(context.Context) (*messages.ClusterStatusReply, error) {
+func (m *troubledMaster) Status(context.Context, ...string) (*messages.ClusterStatusReply, error) {
 	return &messages.ClusterStatusReply{
 		State: "healthy", Unchecked: m.unchecked,
 		Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
