@@ -47,6 +47,7 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 			disks[i].Sync = 0
 		}
 	}
+	times := syncTimesOf(disks)
 	judged := make(map[string]*diskState, len(disks))
 	for _, d := range disks {
 		state := s.disks[d.Node]
@@ -56,7 +57,7 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 			state = &diskState{wait: trustedAfter, changing: now.Add(-slowAfter)}
 		}
 		judged[d.Node] = state
-		peers, known := peerSync(d, disks)
+		peers, known := times.ofPeers(d)
 		if d.Sync == 0 || !known {
 			state.changing = time.Time{}
 			continue
@@ -121,25 +122,40 @@ func round(d time.Duration) time.Duration {
 	}
 }
 
-// peerSync returns the median sync time of a disk's peers: the disks of the same type if
-// there are at least two others, else all others. Of two in the middle it takes the slower.
-func peerSync(of DiskSpeed, disks []DiskSpeed) (median time.Duration, known bool) {
-	var same, all []time.Duration
+// syncTimes has the measured sync times, ascending.
+type syncTimes struct {
+	all    []time.Duration
+	byType map[string][]time.Duration
+}
+
+func syncTimesOf(disks []DiskSpeed) syncTimes {
+	t := syncTimes{byType: make(map[string][]time.Duration)}
 	for _, d := range disks {
-		if d.Node == of.Node || d.Sync == 0 {
-			continue
-		}
-		all = append(all, d.Sync)
-		if d.DiskType == of.DiskType {
-			same = append(same, d.Sync)
+		if d.Sync != 0 {
+			t.all, t.byType[d.DiskType] = append(t.all, d.Sync), append(t.byType[d.DiskType], d.Sync)
 		}
 	}
-	if len(same) >= 2 {
-		all = same
+	slices.Sort(t.all)
+	for _, list := range t.byType { // each for itself: the order does not matter
+		slices.Sort(list)
 	}
-	if len(all) == 0 {
+	return t
+}
+
+// ofPeers returns the median sync time of a measured disk's peers: the disks of the same type if there are at least two
+// others, else all others. Of two in the middle it takes the slower.
+func (t syncTimes) ofPeers(d DiskSpeed) (median time.Duration, known bool) {
+	list := t.byType[d.DiskType]
+	if len(list) < 3 {
+		list = t.all
+	}
+	own, measured := slices.BinarySearch(list, d.Sync)
+	if !measured || len(list) < 2 {
 		return 0, false
 	}
-	slices.Sort(all)
-	return all[len(all)/2], true
+	middle := (len(list) - 1) / 2
+	if middle >= own {
+		middle++
+	}
+	return list[middle], true
 }
