@@ -140,7 +140,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 				ClusterId: "c-1", Generation: 2, Term: 7, Master: "n-1", MasterSinceUnixMs: 1772600767089,
 			},
 			Totals:       []*messages.TenantRow{{UsedBytes: 100, Files: 3}},
-			VolumeTotals: &messages.VolumeTotals{RawBytes: 300},
+			VolumeTotals: &messages.VolumeTotals{RawBytes: 300, UnverifiedCopies: 2},
 			Workers:      []*messages.WorkerRow{{Address: "a:1", DiskType: "nvme"}},
 			WorkerNodes:  []string{"n-1"}, Ready: true,
 			Capacity: []*messages.CapacityReport{
