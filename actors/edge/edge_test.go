@@ -80,7 +80,9 @@ func TestClient_ABodyThatIsNotAsAnnouncedStoresNothing(t *testing.T) {
 			assert.Equal(t, model.CodeNotFound, model.CodeOf(err), "%s of %d", name, size)
 		}
 	}
-	status := awaited(t, n.Status)
+	status := awaited(t, func(ctx context.Context) (*messages.ClusterStatusReply, error) {
+		return n.Status(ctx)
+	})
 	assert.Zero(t, status.Totals[0].Files)
 }
 
