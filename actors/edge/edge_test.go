@@ -80,9 +80,7 @@ func TestClient_ABodyThatIsNotAsAnnouncedStoresNothing(t *testing.T) {
 			assert.Equal(t, model.CodeNotFound, model.CodeOf(err), "%s of %d", name, size)
 		}
 	}
-	status := awaited(t, func(ctx context.Context) (*messages.ClusterStatusReply, error) {
-		return n.Status(ctx)
-	})
+	status := awaitedStatus(t, n.Status)
 	assert.Zero(t, status.Totals[0].Files)
 }
 
@@ -289,4 +287,11 @@ func TestPut_OfALargeFileThatDoesNotFitReadsNoByteOfIt(t *testing.T) {
 	q, err := n.Ask(t.Context(), &messages.ListQuotas{Tenant: "default", Limit: 1})
 	require.NoError(t, err)
 	assert.Zero(t, q.(*messages.ListQuotasReply).Quotas[0].ReservedBytes)
+}
+
+// awaitedStatus is awaited for a status without volume rows.
+func awaitedStatus(
+	t *testing.T, status func(context.Context, ...string) (*messages.ClusterStatusReply, error),
+) *messages.ClusterStatusReply {
+	return awaited(t, func(ctx context.Context) (*messages.ClusterStatusReply, error) { return status(ctx) })
 }

@@ -54,7 +54,7 @@ func TestClient_ATierThatIsNotLicensedIsRefusedBeforeItsBodyIsRead(t *testing.T)
 		Tenant: "default", Path: "/models/a", Tier: model.TierImportant,
 	})
 	assert.Equal(t, model.CodeLicenseDenied, model.CodeOf(err))
-	status := awaited(t, n.Status)
+	status := awaitedStatus(t, n.Status)
 	assert.Equal(t, "free", status.License.Level)
 	assert.Empty(t, status.License.Warnings, "one node is complete without a licence")
 
