@@ -79,6 +79,8 @@ func empty(ix kv.Index, knows uint32) *Catalog {
 		rules:     map[string]map[string]*messages.VersioningRow{},
 		lifecycle: map[string]lifecycle.Rules{},
 		expiry:    &messages.ExpiryRow{},
+
+		volumeIndex: newVolumeIndex(),
 	}
 }
 
@@ -87,7 +89,7 @@ func (c *Catalog) loaded() *Catalog {
 	for _, u := range c.uploads {
 		c.deriveUpload(u)
 	}
-	c.removedAt = c.applied
+	c.removedAt, c.feed.floor = c.applied, c.applied
 	return c
 }
 

@@ -39,6 +39,7 @@ type planner struct {
 	nodes   []string // of workers, sorted
 	volumes []*volume
 	hosts   int                // of the workers that can hold copies
+	onHost  map[string]int     // how many of those workers each host has
 	free    map[string]float64 // free bytes of each worker after all running and planned copies finish
 	jobs    jobs
 	// unfinished has the size of the copies that each worker is writing. free counts their written part twice, because
@@ -60,17 +61,17 @@ func newPlanner(in Input) *planner {
 		incoming: make(map[string]int), unfinished: make(map[string]float64),
 	}
 	p.jobs = newJobs(in.Jobs)
-	hosts := make(map[string]bool)
+	p.onHost = make(map[string]int)
 	for i := range in.Workers {
 		w := &in.Workers[i]
 		p.workers[w.Node], p.free[w.Node] = w, float64(w.Free)
 		p.nodes = append(p.nodes, w.Node)
 		if canHold(w) {
-			hosts[w.Machine()] = true
+			p.onHost[w.Machine()]++
 		}
 	}
 	slices.Sort(p.nodes)
-	p.hosts = len(hosts)
+	p.hosts = len(p.onHost)
 	for c, on := range in.Settling { // sums: the order does not matter
 		if w := p.workers[c.Node]; on && w != nil && present(w.State) { // an offline worker receives nothing
 			p.incoming[c.Node]++
@@ -88,6 +89,16 @@ func newPlanner(in Input) *planner {
 
 // canHold reports whether a worker can hold copies in the long run, even if it takes none now.
 func canHold(w *Worker) bool { return present(w.State) && !w.Draining }
+
+// Limits returns how many copies one worker, and all workers together, may receive concurrently. The total of a large
+// cluster leaves a quarter of the slots free, so that a plan finds a target quickly and can choose among several.
+func Limits(workers []Worker) (perWorker, total int) {
+	holders := 0
+	for i := range workers {
+		holders += one(canHold(&workers[i]))
+	}
+	return 2, max(32, holders*3/2)
+}
 
 // room reports whether a worker may receive another copy now.
 func (p *planner) room(node string) bool {
