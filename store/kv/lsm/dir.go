@@ -3,6 +3,7 @@ package lsm
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -67,10 +68,10 @@ func (d *Dir) closeAll() (err error) {
 
 // numbers returns the numbers of the indexes on disk, in ascending order, and the names of the other entries.
 func (d *Dir) numbers() (numbers []uint64, others []string, err error) {
-	if err := d.opt.FS.MkdirAll(d.opt.Path, dirMode); err != nil {
-		return nil, nil, err
-	}
 	names, err := d.opt.FS.List(d.opt.Path)
+	if errors.Is(err, fs.ErrNotExist) { // Pebble creates it with the first index, and syncs its parent
+		return nil, nil, nil
+	}
 	for _, name := range names {
 		if n, err := strconv.ParseUint(name, 10, 63); err == nil && name == strconv.FormatUint(n, 10) {
 			numbers = append(numbers, n)
