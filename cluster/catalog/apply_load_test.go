@@ -1,0 +1,53 @@
+package catalog_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/upgrade"
+)
+
+// Reopen skips LargeTables, so a table from which New derives anything must not be among them.
+func TestLargeTables_AreInOrderAndHoldNothingThatIsCached(t *testing.T) {
+	require.True(t, slices.IsSorted(catalog.LargeTables))
+	for _, prefix := range catalog.LargeTables {
+		ix := newMemIndex()
+		ix.Set(prefix+hex16(1), "")
+		loaded := catalog.New(ix)
+		assert.Equal(t, loaded, catalog.Reopen(ix, upgrade.Newest, loaded.Summary()), "table %q is cached", prefix)
+	}
+}
+
+func TestReopen_ReadsAtMostOneRowOfEachLargeTable(t *testing.T) {
+	r := full(t)
+	for n := range uint64(1000) {
+		r.ix.Set("f/default\x00/"+hex16(n), "")
+		r.ix.Set("r/"+hex16(n), "")
+	}
+	r.ix.visited = 0
+	require.NoError(t, catalog.Reopen(r.ix, upgrade.Newest, r.c.Summary()).Err())
+	assert.Less(t, r.ix.visited, 100)
+}
+
+func TestReopen_RejectsASummaryOfAnotherLength(t *testing.T) {
+	r := newRig(t)
+	for _, summary := range [][]byte{nil, r.c.Summary()[1:], append(r.c.Summary(), 0)} {
+		assert.ErrorContains(t, catalog.Reopen(r.ix, upgrade.Newest, summary).Err(), "summary")
+	}
+}
+
+func TestVerify_NoticesAMissingAndASurplusReferenceRow(t *testing.T) {
+	r := full(t)
+	at := slices.IndexFunc(r.ix.keys, func(key string) bool { return strings.HasPrefix(key, "r/") })
+	require.GreaterOrEqual(t, at, 0)
+	key := r.ix.keys[at]
+	r.ix.Set(key+"x", r.ix.rows[key])
+	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "1 reference rows")
+	r.ix.Delete(key) // the count is right again
+	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "has no reference row")
+}
