@@ -16,7 +16,7 @@ import (
 func (r *rig) requireRow(key, want string) {
 	r.t.Helper()
 	value, found := r.x.Get(key)
-	require.True(r.t, value == want && found == (want != ""), "row %q is %q (found: %v), not %q", key, value, found, want)
+	require.True(r.t, value == want && found == (want != ""), "%q is %q (found: %v), not %q", key, value, found, want)
 }
 
 func TestGet_SeesEachWriteToTheKeyThatWasReadLast(t *testing.T) {
