@@ -16,8 +16,12 @@ func (ms *Membership) onListWorkers(ctx *runtime.Context, m *messages.ListWorker
 			model.Errorf(model.CodeOverloaded, "list workers", "%d such questions wait", len(ms.lists)))})
 		return
 	}
+	// The lookup in flight has the volumes of the workers that earlier requests name. A new one would void it.
+	covered := slices.ContainsFunc(ms.lists, func(w request[*messages.ListWorkers]) bool {
+		return m.Node == "" || m.Node == w.m.Node
+	})
 	ms.lists = append(ms.lists, request[*messages.ListWorkers]{to: ctx.Sender(), m: m})
-	if len(ms.lists) == 1 || m.Node != "" { // the lookup in flight may lack this worker's volumes
+	if !covered {
 		ms.readCatalog(ctx)
 	}
 }
