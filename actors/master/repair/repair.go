@@ -35,7 +35,7 @@ type Repair struct {
 	due    []*messages.VolumeRow          // not at rest, as of the newest plan
 	output replication.Output             // of the newest plan
 	scores *messages.ScoreWorkersReply    // the newest; nil before the first
-	behind map[string]time.Time           // by node: when its copies changed, until its disk report is sure to show that
+	behind map[string]time.Time           // by node: when its copies changed, until its report surely shows that
 
 	copies           map[replication.Copy]*assignment // being settled or checked
 	failed           map[replication.Copy]*failure
