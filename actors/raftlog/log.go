@@ -181,7 +181,7 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 	case *messages.SnapshotInstalled:
 		l.onSnapshotInstalled(ctx, m)
 	case *messages.SnapshotRefused:
-		l.onSnapshotRefused(m)
+		l.onSnapshotRefused(ctx, m)
 	case *messages.LookupReply:
 		l.onLeaderStatus(ctx, m)
 	case *truncated:

@@ -244,6 +244,11 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	l.conf, l.committed, l.previous = b.conf, b.base, b.loaded.Snapshot
 	l.storage.newest, l.storage.confIndex = b.newest, b.confIndex
 	l.bytesSinceSnap = l.wal.BytesAfter(b.loaded.Snapshot)
+	if b.loaded.Snapshot+1 < l.wal.First() {
+		ctx.Log().Warn("the log lacks entries after the newest snapshot, so the index could not be rebuilt; "+
+			"another snapshot is taken", "snapshot", b.loaded.Snapshot, "first_entry", l.wal.First())
+		l.storage.wanted = true
+	}
 	if b.base > 0 {
 		snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: b.conf, Index: &b.base, Term: &b.term}}
 		if err := l.storage.ApplySnapshot(snap); err != nil {

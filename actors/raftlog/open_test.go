@@ -124,3 +124,32 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 	r.command()
 	assert.Equal(t, m.wal.Last(), m.now.applied)
 }
+
+func TestLog_TakesASnapshotIfOnlyTheIndexHasSomeEntries(t *testing.T) {
+	r := newRig(t, 1, 1, 1)
+	m := r.leader()
+	for range 2 {
+		r.commands(40)
+		m.takeSnapshot()
+	}
+	last := r.commands(40)
+	m.flush()
+	m.snapshots = m.snapshots[:1]
+	require.Greater(t, m.wal.First(), m.snapshots[0].applied+1)
+	m.restart(true)
+	r.until("the index stays the only copy", func() bool { return len(m.snapshots) > 1 })
+	m.index = nil
+	m.restart(true)
+	r.until("it cannot be rebuilt", func() bool { return m.applied(last) })
+}
+
+func TestLog_ReplacesASnapshotThatAFollowerFindsDamaged(t *testing.T) {
+	r, lagging := withLagging(t, 1)
+	last, m := r.commands(40), r.leader()
+	m.takeSnapshot()
+	r.damagedSnapshot = m.snapshots[len(m.snapshots)-1].applied
+	r.command()
+	lagging.node.Restart()
+	r.until("it is offered the same snapshot for ever", func() bool { return lagging.applied(last) })
+	assert.Greater(t, lagging.installs, 1)
+}

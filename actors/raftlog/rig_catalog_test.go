@@ -163,6 +163,10 @@ func (m *member) install(ctx *runtime.Context, x *messages.InstallSnapshot) {
 		ctx.Reply(&messages.SnapshotInstalled{Index: x.Index, Error: &messages.Error{Code: "unavailable"}})
 		return
 	}
+	if x.Index == m.rig.damagedSnapshot {
+		ctx.Reply(&messages.SnapshotInstalled{Index: x.Index, Error: &messages.Error{Code: "corrupt"}})
+		return
+	}
 	for _, p := range m.rig.members {
 		for _, s := range p.snapshots {
 			if p.name == x.Node && s.applied == x.Index {

@@ -33,6 +33,8 @@ type rig struct {
 	members  []*member
 	meant    map[uint64]string // what anybody applied at an index
 	proposed uint64
+
+	damagedSnapshot uint64 // index of a snapshot that cannot be installed
 }
 
 // state is what a played catalog knows.

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -144,11 +145,19 @@ func (l *Log) installFailed(ctx *runtime.Context, err error) {
 	})
 }
 
-func (l *Log) onSnapshotRefused(m *messages.SnapshotRefused) {
-	if l.node != nil {
-		delete(l.peers.fetching, m.From)
-		l.reportSnapshot(m.From, raft.SnapshotFailure)
+// onSnapshotRefused lets Raft offer a snapshot again. A damaged one is replaced: a node that continues with its index
+// never reads its own snapshot.
+func (l *Log) onSnapshotRefused(ctx *runtime.Context, m *messages.SnapshotRefused) {
+	if l.node == nil {
+		return
 	}
+	if err := m.Error.Err("install snapshot"); model.CodeOf(err) == model.CodeCorrupt &&
+		m.Index == l.storage.newest.GetIndex() && !l.storage.wanted && !l.snapshotting {
+		ctx.Log().Warn("a follower found the newest snapshot damaged; another one is taken", "error", err)
+		l.storage.wanted = true
+	}
+	delete(l.peers.fetching, m.From)
+	l.reportSnapshot(m.From, raft.SnapshotFailure)
 }
 
 func (l *Log) reportSnapshot(to uint64, status raft.SnapshotStatus) {
