@@ -138,6 +138,7 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	case *actor.Restarting, *actor.Stopping:
 		c.ended = true
 		c.unload()
+		c.cfg.Indexes() // ends offloaded work on the index: a build, or a wait for a full disk
 	}
 }
 

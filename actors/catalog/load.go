@@ -85,6 +85,8 @@ func (l loader) newest(rebuild error) *loaded {
 	switch {
 	case err == nil:
 		return state
+	case errors.Is(err, kv.ErrClosed):
+		return &loaded{err: err}
 	case !errors.Is(err, kv.ErrNoIndex):
 		l.log.Warn("the index cannot be used; it is rebuilt from the newest snapshot and the log", "reason", err)
 	}
@@ -94,7 +96,7 @@ func (l loader) newest(rebuild error) *loaded {
 	}
 	var first error
 	for _, index := range slices.Backward(snapshots) {
-		if state = l.build(index); state.err == nil {
+		if state = l.build(index); state.err == nil || errors.Is(state.err, kv.ErrClosed) {
 			return state
 		}
 		l.log.Error("a catalog snapshot cannot be loaded; trying the one before it", "index", index, "error", state.err)

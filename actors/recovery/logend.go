@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/kv/lsm"
 	"tiercel/store/vfs"
 	"tiercel/store/wal"
 )
@@ -45,6 +47,9 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	}
 	var b base
 	err = withNewestSnapshot(op, fs, func(loaded *base) error { b = *loaded; return nil })
+	if errors.Is(err, lsm.ErrScratch) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+

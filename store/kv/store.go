@@ -15,6 +15,9 @@ type Store interface {
 // ErrNoIndex means that a Store has no complete index.
 var ErrNoIndex = errors.New("there is no complete index")
 
+// ErrClosed is the failure of an index that was closed, or whose Store has a newer user.
+var ErrClosed = errors.New("the index is closed")
+
 // Stored is an index of a Store. Batches become durable in order and as a whole, but only in the background: a crash
 // may lose the newest ones. Any method of Index may fail as described at Try.
 type Stored interface {

@@ -31,6 +31,7 @@ type Dir struct {
 	opt       Options
 	user      atomic.Uint64 // number of the newest one
 	blocked   atomic.Int32  // writes that wait for room on the disk
+	stopping  atomic.Bool   // writes are no longer throttled
 	impatient bool          // a full disk is a failure
 
 	mu      sync.Mutex // held during Open and Create
@@ -51,6 +52,9 @@ func (d *Dir) Attach() kv.Store { return user{d, d.user.Add(1)} }
 
 // DiskFull reports whether an index waits for room on the disk. It is safe for concurrent use.
 func (d *Dir) DiskFull() bool { return d.blocked.Load() > 0 }
+
+// Unthrottle lets all writes pass from now on, so that a user that waits for a full disk can stop.
+func (d *Dir) Unthrottle() { d.stopping.Store(true) }
 
 // Close closes all indexes. Their user must have stopped.
 func (d *Dir) Close() error {
@@ -94,15 +98,13 @@ type user struct {
 	number uint64
 }
 
-var errStopped = errors.New("the index is closed")
-
 func (u user) replaced() bool { return u.user.Load() != u.number }
 
 func (u user) exclusively(do func() error) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.replaced() {
-		return errStopped
+		return kv.ErrClosed
 	}
 	return do()
 }
@@ -153,12 +155,15 @@ func (u user) with(number uint64, exists bool, fn func(*index) error) error {
 	u.newest = max(u.newest, number)
 	x, err := openIndex(u, number, exists)
 	if err != nil {
+		if u.replaced() {
+			return kv.ErrClosed
+		}
 		u.remove(u.path(number))
 		return fmt.Errorf("open %s: %w", u.path(number), err)
 	}
 	u.indexes = append(u.indexes, x)
 	if failure := kv.Try(func() { err = fn(x) }); failure != nil {
-		err = failure
+		err = fmt.Errorf("%s: %w", u.path(number), failure) // unwrapped, Pebble's errors are logged with their stacks
 	}
 	if err != nil && !u.replaced() {
 		x.Invalidate()

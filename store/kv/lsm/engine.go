@@ -42,7 +42,10 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 		TargetFileSizes: [7]int64{4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20, 32 << 20, 32 << 20},
 		EventListener: &pebble.EventListener{
 			BackgroundError: x.note,
-			DataCorruption:  func(info pebble.DataCorruptionInfo) { x.note(info.Details) },
+			DataCorruption: func(info pebble.DataCorruptionInfo) {
+				cause, _, _ := strings.Cut(info.Details.Error(), "\n") // the rest is for Pebble's developers
+				x.note(fmt.Errorf("%s is damaged: %s", info.Path, cause))
+			},
 		},
 	}
 	for i := range opt.Levels {
@@ -51,13 +54,35 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 			opt.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 		}
 	}
-	x.db, err = pebble.Open(u.path(number), opt)
+	x.db, err = x.open(opt)
 	return x, err
+}
+
+// open is pebble.Open, but returns after the first failure. Pebble waits for a flush there, and retries it for ever.
+// Such a call is abandoned: it can create no more files (patientFS.Create), and ends with the process.
+func (x *index) open(opt *pebble.Options) (*pebble.DB, error) {
+	var db *pebble.DB
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		db, err = pebble.Open(x.path(x.number), opt)
+		done <- err
+	}()
+	for {
+		select {
+		case err := <-done:
+			return db, err
+		case <-time.After(retryPause):
+			if err := x.Err(); err != nil {
+				return nil, err
+			}
+		}
+	}
 }
 
 // note records the first failure. An error that follows from closing the index is none.
 func (x *index) note(err error) {
-	if !errors.Is(err, errStopped) && !errors.Is(err, pebble.ErrCancelledCompaction) && !x.closed.Load() {
+	if !errors.Is(err, kv.ErrClosed) && !errors.Is(err, pebble.ErrCancelledCompaction) && !x.closed.Load() {
 		x.failure.CompareAndSwap(nil, &err)
 	}
 }
@@ -75,7 +100,7 @@ func (x *index) check(err error) {
 	if err != nil {
 		x.note(err)
 	} else if err = x.Err(); err == nil && (x.closed.Load() || x.replaced()) {
-		err = errStopped
+		err = kv.ErrClosed
 	}
 	if err != nil {
 		panic(kv.Failure{Err: err})
@@ -88,7 +113,7 @@ func (x *index) throttle(written int) {
 	if x.unchecked += int64(written); x.unchecked < buffer/4 {
 		return
 	}
-	for x.unchecked = 0; ; time.Sleep(stallPause) {
+	for x.unchecked = 0; !x.stopping.Load(); time.Sleep(stallPause) {
 		x.check(nil)
 		m := x.db.Metrics()
 		if (m.MemTable.Count <= maxBuffers || int64(m.MemTable.Size) <= maxBuffers*buffer) &&
@@ -141,7 +166,7 @@ func (x *index) Close() (err error) {
 		if x.walk != nil {
 			x.walk.Close()
 		}
-		if err = x.db.Close(); errors.Is(err, errStopped) {
+		if err = x.db.Close(); errors.Is(err, kv.ErrClosed) {
 			err = nil
 		}
 		if x.invalid.Load() {
@@ -188,11 +213,13 @@ func (x *index) patiently(do func() error) error {
 	if !full(err) || x.impatient {
 		return err
 	}
-	x.blocked.Add(1)
+	if x.blocked.Add(1) == 1 {
+		x.opt.Log.Warn("the index waits for room on its disk; free some space", "error", err)
+	}
 	defer x.blocked.Add(-1)
 	for ; full(err); err = do() {
 		if time.Sleep(retryPause); x.closed.Load() || x.replaced() {
-			return errStopped
+			return kv.ErrClosed
 		}
 	}
 	return err
@@ -202,7 +229,7 @@ func (x *index) patiently(do func() error) error {
 func (p patientFS) Create(name string, category vfs.DiskWriteCategory) (f vfs.File, err error) {
 	if p.x.Err() != nil || p.x.invalid.Load() {
 		time.Sleep(retryPause) // Pebble retries failed work immediately
-		return nil, errStopped
+		return nil, kv.ErrClosed
 	}
 	err = p.x.patiently(func() (err error) {
 		f, err = p.FS.Create(name, category)
@@ -233,7 +260,7 @@ type patientFile struct {
 // Write implements vfs.File.
 func (f patientFile) Write(p []byte) (written int, err error) {
 	if f.table && f.x.closed.Load() {
-		return 0, errStopped // Close does not wait for a compaction
+		return 0, kv.ErrClosed // Close does not wait for a compaction
 	}
 	err = f.x.patiently(func() error {
 		n, err := f.File.Write(p[written:])

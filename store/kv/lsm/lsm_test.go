@@ -128,8 +128,8 @@ func TestAttach_EndsTheEarlierUser(t *testing.T) {
 	r := start(t, vfs.NewMem())
 	earlier := r.dir.Attach()
 	r.dir.Attach()
-	assert.ErrorIs(t, r.write(1), errStopped)
-	assert.ErrorIs(t, earlier.Open(nil), errStopped, "it would close the index of the new user")
+	assert.ErrorIs(t, r.write(1), kv.ErrClosed)
+	assert.ErrorIs(t, earlier.Open(nil), kv.ErrClosed, "it would close the index of the new user")
 }
 
 // failing returns a file system on which operations of some kinds return err while the switch is on.
@@ -172,6 +172,50 @@ func TestFullDisk_DoesNotBlockClose(t *testing.T) {
 	full.Store(false)
 	r = start(t, fs)
 	require.Equal(t, 2, r.batches)
+}
+
+func TestFullDisk_DoesNotBlockAUserThatStops(t *testing.T) {
+	fs, full := failing(vfs.NewMem(), syscall.ENOSPC, errorfs.OpFileWrite)
+	r := start(t, fs)
+	full.Store(true)
+	done := make(chan error, 1)
+	go func() { done <- r.write(300) }()
+	require.Eventually(t, r.dir.DiskFull, time.Minute, time.Millisecond)
+	r.dir.Unthrottle()
+	require.Eventually(t, func() bool { return len(done) > 0 }, time.Minute, time.Millisecond)
+	require.NoError(t, <-done)
+}
+
+func TestFullDisk_AnOpenThatIsInterruptedKeepsTheIndex(t *testing.T) {
+	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite} {
+		disk := vfs.NewCrashableMem()
+		fs, full := failing(disk, syscall.ENOSPC, kind)
+		r := start(t, fs)
+		require.NoError(t, errors.Join(r.write(2), r.dir.Close()))
+		full.Store(true)
+		store, done := r.dir.Attach(), make(chan error, 1)
+		go func() { done <- store.Open(func(kv.Stored, []byte) error { return nil }) }()
+		require.Eventually(t, r.dir.DiskFull, time.Minute, time.Millisecond)
+		require.NoError(t, r.dir.Close())
+		require.ErrorIs(t, <-done, kv.ErrClosed)
+		nextProcess := vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 2))}
+		require.Equal(t, 2, start(t, disk.CrashClone(nextProcess)).batches)
+	}
+}
+
+func TestOpen_ReturnsIfTheDiskFails(t *testing.T) {
+	for _, kind := range []errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSync} {
+		fs, broken := failing(vfs.NewMem(), syscall.EIO, kind)
+		r := start(t, fs)
+		require.NoError(t, errors.Join(r.write(2), r.dir.Close()))
+		broken.Store(true)
+		store, done := r.dir.Attach(), make(chan error, 1)
+		go func() { done <- store.Open(func(kv.Stored, []byte) error { return nil }) }()
+		require.Eventually(t, func() bool { return len(done) > 0 }, 20*time.Second, time.Millisecond, "Open hangs")
+		require.ErrorContains(t, <-done, syscall.EIO.Error())
+		broken.Store(false)
+		require.NoError(t, store.Create(func(kv.Stored) error { return nil }))
+	}
 }
 
 func TestFailedSync_EndsTheIndexForGood(t *testing.T) {
@@ -252,5 +296,6 @@ func TestScratch_MovesALargeIndexToDiskAndRemovesIt(t *testing.T) {
 		panic(kv.Failure{Err: syscall.ENOSPC})
 	})
 	assert.ErrorContains(t, err, "TMPDIR")
+	assert.ErrorIs(t, err, ErrScratch)
 	assert.Zero(t, entries())
 }

@@ -2,6 +2,7 @@ package lsm
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -19,12 +20,15 @@ type Scratch struct {
 
 const scratchRows, scratchCacheBytes = 200_000, 64 << 20
 
+// ErrScratch marks the failure of a temporary index. It says nothing about the data that was being read.
+var ErrScratch = errors.New("a temporary index failed")
+
 // WithScratch calls fn, and then removes the indexes that it has made. It returns the error of fn or of an index.
 // tables is as in Options.
 func WithScratch(tables []string, fn func(*Scratch) error) (err error) {
 	s := &Scratch{tables: tables, spillRows: scratchRows}
 	if failure := kv.Try(func() { err = fn(s) }); failure != nil {
-		err = fmt.Errorf("a temporary index in %s failed; set TMPDIR to another disk: %w", os.TempDir(), failure)
+		err = fmt.Errorf("%w in %s; set TMPDIR to another disk: %w", ErrScratch, os.TempDir(), failure)
 	}
 	for _, dir := range s.dirs {
 		_ = dir.Close() // its content no longer matters

@@ -277,6 +277,7 @@ func (s *serving) close() error {
 		s.finder.Stop()
 	}
 	if s.node != nil {
+		s.indexes.Unthrottle()
 		errs = append(errs, s.node.Stop())
 	}
 	if s.data != nil {
