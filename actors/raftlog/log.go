@@ -48,8 +48,8 @@ const (
 	fullDiskRetry       = 250 * time.Millisecond
 )
 
-// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at most
-// one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
+// Log is the actor. Its fields are used only by its mailbox. Offloaded work uses nothing but the write-ahead log: at
+// most one append (diskBusy), one read for the catalog (reading) and one for followers (prefetching) at a time.
 type Log struct {
 	cfg     Config
 	wal     *wal.Log
