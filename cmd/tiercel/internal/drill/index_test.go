@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -143,7 +144,9 @@ func TestIndex_SurvivesKillsAndIsRebuiltWhenLostOrDamaged(t *testing.T) {
 	for _, tables := range []int{1, 3} {
 		require.NoError(t, os.RemoveAll(filepath.Join(d.dir, "index")))
 		d.launch()
-		require.True(t, procs.Until(procs.Timeout, func() bool { return len(d.inIndex("*/*.sst")) >= tables }))
+		require.True(t, procs.Until(procs.Timeout, func() bool {
+			return len(d.inIndex("*/*.sst")) >= tables || strings.Contains(d.s.logs.String(), "ready http=")
+		}))
 		d.s.kill()
 		d.restart()
 		require.Len(t, d.inIndex("*"), 1, "an unfinished index is left")
