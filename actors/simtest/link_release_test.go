@@ -27,6 +27,18 @@ func TestLinkRelease_ArrivesAsAUnitAndSharesUnchangedFiles(t *testing.T) {
 	})
 }
 
+func TestLinkRelease_TheFilesOfACurrentOneThatIsDeletedBeforeItArrivesAreSent(t *testing.T) {
+	w := newLinkedSites(t, linkParams{seed: 20, releases: true, twoWay: true, faulty: true})
+	w.a.publish("one", smallBytes)
+	w.inSync()
+	w.wan.cuts++
+	w.a.publish("two", smallBytes)
+	w.a.must(func(n *siteNode) error { return n.releases().Delete(n.ctx, modelDir, "two") })
+	w.wan.cuts--
+	w.converge()
+	require.Contains(t, w.b.releaseState()[0], "only-2=")
+}
+
 func TestLinkRelease_TheFirstCopyShowsNoMix(t *testing.T) {
 	w := newTwoSites(t, linkParams{seed: 22, releases: true, limit: 8 * pieceBytes})
 	w.a.publish("one", hugeBytes)

@@ -88,10 +88,13 @@ func ValidStamp(s *messages.LinkStamp, link uint64) bool {
 	return s.GetLink() == link && s.GetTimeUs() != 0 && max(s.TimeUs, s.Epoch) < maxCount && len(s.Seen) <= maxSeen
 }
 
-// Replaces reports whether a change of the other cluster takes the place of the local state of its path.
+// Replaces reports whether a change of the other cluster takes the place of the local state of its path. A
+// file of a deleted release arrives with the plain stamp of its activation. If that release never arrived, the path is
+// absent here under the same activation.
 func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 	order := Compare(incoming, local.Stamp)
-	return order > 0 || order == 0 && local.Lost
+	neverArrived := local.Row == nil && local.Stamp.GetPublished() && !incoming.GetPublished()
+	return order > 0 || order == 0 && (local.Lost || neverArrived)
 }
 
 // Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
@@ -148,7 +151,7 @@ func Equal(a, b *messages.LinkEntry) bool {
 // so absence never deletes. A file that the target of a one-way link had before the link stays where it is.
 func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry) bool {
 	if own.Stamp != nil {
-		return !own.Lost && Replaces(own.Stamp, other)
+		return !own.Lost && Replaces(Plain(own.Stamp), other)
 	}
 	return own.Row != nil && other.Stamp == nil &&
 		(row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
