@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -22,7 +23,7 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, term uint64) {
 	announced := g.master.GetCluster()
 	switch {
 	case b.master == ctx.Runtime().Node(), announced == nil, announced.Term != term,
-		b.items[0].item.GetLink() != nil: // alone in its batch; the answer depends on the master's clock
+		slices.ContainsFunc(b.items, needsMaster):
 		g.askMaster(ctx, b)
 	case g.reads.probeAt.IsZero():
 		g.askLocal(ctx, b)
@@ -35,6 +36,10 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, term uint64) {
 		}
 	}
 }
+
+// needsMaster reports whether an answer depends on more than the rows: on the master's clock, or on what its catalog
+// has seen since it was loaded.
+func needsMaster(r *read) bool { return r.item.GetLink() != nil || r.item.GetStatus() != nil }
 
 func (g *Gateway) askMaster(ctx *runtime.Context, b *readBatch) {
 	g.lookup(ctx, b, ctx.Runtime().Peer(b.master, messages.CatalogPath), nil)

@@ -35,17 +35,17 @@ var LargeTables = []string{
 	prefixManifest, prefixNull, prefixReference,
 }
 
-// Summary returns what Reopen cannot derive without reading LargeTables: the state hash and the sums by tier. It is
-// valid between batches, and while End ends the batch of the index.
+// Summary returns what Reopen cannot derive without reading LargeTables: the state hash, the sums by tier, and
+// the newest removal and damage. It is valid between batches, and while End ends the batch of the index.
 func (c *Catalog) Summary() []byte {
 	out := append(make([]byte, 0, summaryBytes), c.hash.bytes()...)
 	for _, use := range c.byTier {
 		out = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, uint64(use.files)), uint64(use.bytes))
 	}
-	return out
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(out, c.removedAt), c.damagedAt)
 }
 
-const summaryBytes = 16 + 16*len(tierUse{})
+const summaryBytes = 16 + 16*len(tierUse{}) + 16
 
 // Reopen is NewAs for an index whose Summary is known. It reads no row of LargeTables but the first.
 func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
@@ -60,7 +60,9 @@ func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
 		c.byTier[i].files, c.byTier[i].bytes = int64(word(2+2*i)), int64(word(3+2*i))
 	}
 	kv.AscendOutside(ix, LargeTables, c.load)
-	return c.loaded()
+	c.loaded()
+	c.removedAt, c.damagedAt = word(summaryBytes/8-2), word(summaryBytes/8-1)
+	return c
 }
 
 func empty(ix kv.Index, knows uint32) *Catalog {

@@ -51,3 +51,12 @@ func TestVerify_NoticesAMissingAndASurplusReferenceRow(t *testing.T) {
 	r.ix.Delete(key) // the count is right again
 	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "has no reference row")
 }
+
+func TestReopen_KnowsWhenAFileWasLastRemoved(t *testing.T) {
+	r := full(t)
+	r.mustDo(r.put("/removed", 1))
+	r.mustDo(deleteFile("/removed", nil))
+	removed := r.index
+	r.mustDo(r.put("/later", 1))
+	assert.Equal(t, removed, catalog.Reopen(r.ix, upgrade.Newest, r.c.Summary()).RemovedAt())
+}

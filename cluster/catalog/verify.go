@@ -245,7 +245,7 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 // caches checks that the cached data is what New would derive from the rows.
 func (a *audit) caches() {
 	c, fresh := a.c, New(a.c.ix)
-	if again := Reopen(c.ix, c.knows, c.Summary()); !bytes.Equal(again.Summary(), fresh.Summary()) ||
+	if again := Reopen(c.ix, c.knows, c.Summary()); again.hash != fresh.hash || again.byTier != fresh.byTier ||
 		again.applied != fresh.applied || again.garbage != fresh.garbage || len(again.uploads) != len(fresh.uploads) {
 		a.problem("the catalog that is reopened from its summary differs from the one that is loaded from all rows")
 	}
