@@ -15,7 +15,7 @@ import (
 	"tiercel/internal/procs"
 )
 
-// The index has a disk of its own here, so that it meets each fault before the log does.
+// The index is on a separate disk here, so that it meets each fault before the log does.
 func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	d, disks := newIndexDrill(t), t.TempDir()
 	moveIndex := func(to *disk) {
