@@ -95,7 +95,7 @@ func TestOpen_ThatANewUserInterruptsKeepsTheIndex(t *testing.T) {
 		r.dir.Attach()
 		x.Get(rowKey(1, 0))
 		return nil
-	}), errStopped)
+	}), kv.ErrClosed)
 	require.NoError(t, r.dir.Close())
 	require.Equal(t, 3, start(t, fs).batches)
 }
