@@ -61,6 +61,12 @@ func TestStory_WritesGoOnWhileADiskHangs(t *testing.T) {
 			through(hung, round)
 			status = ask[*messages.ClusterStatusReply](p, gatewayPath, &messages.ClusterStatus{Header: p.header()})
 			assert.NotContains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "has not answered")
+			// The writes that hung may mark the disk as slow, until it has been fast for half a minute.
+			for i := 0; i < 60 && status.State != "healthy"; i++ {
+				require.Contains(t, strings.Join(warning.Texts(status.Warnings), "\n"), "is much slower")
+				p.story.world.Run(time.Second)
+				status = p.status()
+			}
 			assert.Equal(t, "healthy", status.State)
 			assert.Empty(t, p.story.bad)
 			t.Logf("slowest %v, %d rounds", slowest, round)
