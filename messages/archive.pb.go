@@ -408,7 +408,7 @@ type PrepareBackupReply struct {
 	Term       uint64                 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
 	ClusterId  string                 `protobuf:"bytes,5,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Generation uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
-	// Not 0: the pin is made, or the snapshot makes progress; ask again. It is the index that the backup must include.
+	// Not 0: the backup is not ready, and the sender must poll with this value, the index that it must include.
 	Pending       uint64     `protobuf:"varint,7,opt,name=pending,proto3" json:"pending,omitempty"`
 	Pin           *BackupPin `protobuf:"bytes,8,opt,name=pin,proto3" json:"pin,omitempty"` // empty: no space is kept for this backup
 	unknownFields protoimpl.UnknownFields
