@@ -161,7 +161,7 @@ sim-cluster:
 # Crashes of single actors.
 sim-actors:
 	TIERCEL_ACTOR_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'TestActorSeeds' ./actors/simtest
+		go test -count=1 -timeout 120m -run 'Test(Link)?ActorSeeds' ./actors/simtest
 
 # Two clusters with a link between them.
 sim-links:

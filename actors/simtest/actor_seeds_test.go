@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -32,6 +33,33 @@ func TestActorSeeds(t *testing.T) {
 	if n >= 100 {
 		assert.NotZero(t, fired["crash of "+messages.PlacementPath])
 		assert.NotZero(t, fired["crash of "+messages.WorkerPath+"/pipeline/"])
+	}
+}
+
+// TestLinkActorSeeds crashes the actor of a link, or its parent, five times in each run while clients write.
+func TestLinkActorSeeds(t *testing.T) {
+	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_ACTOR_SEEDS", 4)
+	for seed := first; seed < first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Logf("replay with: make sim-actors SEED=%d ACTOR_SEEDS=1", seed)
+			w := newTwoSites(t, linkParams{seed: seed, twoWay: seed%2 == 0, releases: seed%3 == 0, faulty: true})
+			w.wan.delay = w.a.duration(time.Millisecond, 80*time.Millisecond)
+			w.addLink()
+			for _, s := range w.sites() {
+				if s.keepWriting(); w.params.releases {
+					s.keepPublishing()
+				}
+			}
+			master, child := w.a.master().node, messages.LinkPath+"/"+linkName
+			for range 5 {
+				w.until("the link has an actor", func() bool { return slices.Contains(master.Actors(), child) })
+				w.world.Run(w.a.duration(0, 2500*time.Millisecond))
+				master.Fail([]string{child, child, messages.LinkPath}[w.world.Rand().IntN(3)])
+			}
+			w.a.faultsEnded, w.b.faultsEnded = true, true
+			w.world.Run(2 * time.Second) // requests end
+			w.converge()
+		})
 	}
 }
 

@@ -114,6 +114,8 @@ func (d *twoSites) writeWhileNodesCrash() {
 		d.west.formed()
 	}
 	d.east.await("source", "in_sync")
+	tree, errs, _ := d.east.cli(d.east.as(d.east.admin, d.east.Nodes[0]), "actors")
+	assert.Regexp(d.t, `─ link .*\n.*└── dr `, tree, "the master supervises the link; %s", errs)
 }
 
 // parts waits until west has at least n parts of the large file, with the one at offset 0 among them.
