@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/bits"
 	"strconv"
+	"time"
 )
 
 // growthBatch files travel in one request.
@@ -57,7 +58,7 @@ func (g *growth) appendPath(b []byte, n uint64) []byte {
 
 // step stores files up to a total, kills and restarts the server, and prints a row.
 func (g *growth) step(total uint64) error {
-	const samples, singleFiles = 20_000, 1 << 40
+	const samples, singleFiles = 50_000, 1 << 40
 	first, batches := g.files/growthBatch, (total-g.files)/growthBatch
 	g.files += batches * growthBatch
 	loops := []loop{
@@ -74,11 +75,15 @@ func (g *growth) step(total uint64) error {
 		if err != nil {
 			return err
 		}
-		cpu := float64(m.ServerCPU.Microseconds()) / float64(m.Operations)
+		later, err := l.settle()
+		if err != nil {
+			return err
+		}
+		cpu := float64((m.ServerCPU + later.server).Microseconds()) / float64(m.Operations)
 		if i == 0 {
 			cpu /= growthBatch
 		}
-		row, peak = row+fmt.Sprintf(" %.0f |", cpu), max(peak, m.ServerPeak)
+		row, peak = row+fmt.Sprintf(" %.0f |", cpu), max(peak, later.peak)
 	}
 	g.server.child.Kill()
 	disk, _, err := diskUsage(g.server.data)
@@ -92,6 +97,22 @@ func (g *growth) step(total uint64) error {
 		_, err = fmt.Fprintf(g.out, "%s %d | %d | %.1f |\n", row, peak>>20, disk>>20, g.server.started.Seconds())
 	}
 	return err
+}
+
+// settle waits until the server is idle, and returns what it has used meanwhile. Compactions and snapshots thus count
+// for the work that has caused them.
+func (l loop) settle() (used, error) {
+	const period = 500 * time.Millisecond
+	first, err := l.usage(false)
+	for before := first; err == nil; {
+		time.Sleep(period)
+		var now used
+		if now, err = l.usage(false); now.server-before.server <= period/20 {
+			return used{server: before.server - first.server, peak: now.peak}, err
+		}
+		before = now
+	}
+	return used{}, err
 }
 
 // appendContent appends the content of file n: 12 decimal digits, which are also valid base64 of 9 bytes.

@@ -24,7 +24,7 @@ type Config struct {
 	// Loaded, if not nil, is called each time the state machine has been loaded, and with nil before it is closed.
 	// The simulator's checkers use it to inspect the catalog and the voters between messages.
 	Loaded func(cat *rules.Catalog, conf func() *raftpb.ConfState)
-	// Direct, if not nil, reads this actor's state between its messages.
+	// Direct, if not nil, gets a view of the state after each batch.
 	Direct *Direct
 	// Joined is set on a node that joined its cluster. Such a node may start without a snapshot.
 	Joined   bool
@@ -43,6 +43,9 @@ type Catalog struct {
 	cat  *rules.Catalog
 	ix   kv.Stored
 	meta snapshot.Meta // of the snapshot that was loaded or taken last
+
+	onDisk    bool
+	offloaded int // lookups
 
 	loader      loader
 	attempts    uint64 // to load; only the newest counts
@@ -72,19 +75,24 @@ func New(cfg Config) *Catalog {
 	if cfg.Direct == nil {
 		cfg.Direct = &Direct{}
 	}
-	if cfg.Indexes == nil {
-		cfg.Indexes = func() kv.Store { return kv.Memory{} }
+	c := &Catalog{cfg: cfg, onDisk: cfg.Indexes != nil}
+	if !c.onDisk {
+		c.cfg.Indexes = func() kv.Store { return kv.Memory{} }
 	}
-	return &Catalog{cfg: cfg}
+	return c
 }
 
-// Receive handles one message, and keeps direct lookups out meanwhile.
+// Receive handles one message.
 func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
-	d := c.cfg.Direct
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.catalog = nil // stays nil if the actor fails in the middle of a change
+	returned := false
+	defer func() {
+		if !returned { // a batch may be open
+			c.abortSnapshot()
+			c.cfg.Direct.publish(nil)
+		}
+	}()
 	err := kv.Try(func() { c.handle(ctx, msg) })
+	returned = true
 	if err == nil && c.ix != nil {
 		err = c.ix.Err()
 	}
@@ -92,9 +100,6 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 		c.fail(ctx, model.Errorf(model.CodeInternal, "use index",
 			"index/ cannot be read or written, so this node stops. Nothing is lost: check the disk, and start the "+
 				"node again to rebuild the index: %w", err))
-	}
-	if c.cat != nil && !c.ended {
-		d.catalog = c
 	}
 }
 
@@ -113,6 +118,8 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.onApply(ctx, m)
 	case *messages.Lookup:
 		c.onLookup(ctx, m)
+	case lookedUp:
+		c.onLookedUp(ctx, m)
 	case *messages.TakeSnapshot:
 		c.onTakeSnapshot(ctx)
 	case *messages.HurrySnapshot:
@@ -154,7 +161,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 			continue
 		}
 		if e.Index != c.cat.Applied()+1 {
-			c.cat.End()
+			c.endBatch()
 			if c.syncing {
 				return // the log will resend from the applied index that we reported
 			}
@@ -174,7 +181,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 			done.Outcomes = append(done.Outcomes, outcome)
 		}
 	}
-	c.cat.End()
+	c.endBatch()
 	if c.logMembersChanged || len(c.registrations) > 0 {
 		c.registered(ctx)
 	}
@@ -184,6 +191,11 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
 	}
 	c.answerWaiting(ctx)
+}
+
+func (c *Catalog) endBatch() {
+	c.cat.End()
+	c.cfg.Direct.publish(c.cat)
 }
 
 // applyOne applies one entry. The outcome is nil unless this node proposed the command and expects a reply.

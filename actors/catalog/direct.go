@@ -1,25 +1,67 @@
 package catalog
 
 import (
-	"sync"
 	"sync/atomic"
 
+	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
-	"tiercel/store/kv"
 )
 
-// Direct looks files up without a message to any actor, on a node that leads the log as its only voter. It follows
-// Raft's ReadIndex protocol: take the commit index, then read a catalog that has applied it. With several voters that
-// index needs a round trip, which the gateway shares among reads.
+// Direct looks files up without a message to any actor, on a node that leads the log as its only voter. It reads the
+// view that the actor has published after its last batch, so lookups wait neither for each other nor for the next
+// batch. With several voters the read index needs a round trip, which the gateway shares among reads.
 //
 // The zero value is ready, and is safe for concurrent use.
 type Direct struct {
 	readIndex atomic.Uint64 // 0: reads need a quorum check
 	shown     atomic.Uint64
+	newest    atomic.Uint64 // highest index of any view so far; a restarted actor begins below it
+	view      atomic.Pointer[sharedView]
+}
 
-	mu      sync.Mutex // held by the actor for one message, or by a reader for one lookup
-	catalog *Catalog   // nil unless its state is complete
+// sharedView is closed by its last user.
+type sharedView struct {
+	*rules.View
+	users atomic.Int32
+}
+
+func (v *sharedView) release() {
+	if v != nil && v.users.Add(-1) == 0 {
+		v.Close()
+	}
+}
+
+// publish replaces the view by that of cat, which may be nil. The actor calls it before it reports any outcome.
+func (d *Direct) publish(cat *rules.Catalog) {
+	var next *sharedView
+	if cat != nil {
+		next = &sharedView{View: cat.View()}
+		next.users.Store(1)
+	}
+	d.view.Swap(next).release()
+	if next != nil {
+		raise(&d.newest, next.Applied())
+	}
+}
+
+// acquire returns the published view, which the caller must release, or nil.
+func (d *Direct) acquire() *sharedView {
+	for {
+		v := d.view.Load()
+		if v == nil {
+			return nil
+		}
+		if n := v.users.Load(); n > 0 && v.users.CompareAndSwap(n, n+1) {
+			return v
+		}
+	}
+}
+
+func raise(value *atomic.Uint64, to uint64) {
+	for old := value.Load(); old < to && !value.CompareAndSwap(old, to); {
+		old = value.Load()
+	}
 }
 
 // SetReadIndex sets the index that a lookup must see; 0 turns direct lookups off. The log calls it.
@@ -29,20 +71,19 @@ func (d *Direct) SetReadIndex(index uint64) { d.readIndex.Store(index) }
 func (d *Direct) Shown() uint64 { return d.shown.Load() }
 
 // Stat returns the reply that the gateway would give, or nil if the caller must send m to the gateway.
-func (d *Direct) Stat(m *messages.Stat) *messages.StatReply {
-	index := d.readIndex.Load()
+func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
+	index, newest := d.readIndex.Load(), d.newest.Load()
 	if index == 0 || model.CheckTenant(m.Tenant) != nil || model.CheckStoredPath(m.Path) != nil {
 		return nil
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.catalog == nil || d.catalog.cat.Applied() < max(index, d.Shown()) {
+	v := d.acquire()
+	defer v.release()
+	if v == nil || v.Applied() < max(index, newest) {
 		return nil
 	}
-	var reply *messages.StatReply
-	if kv.Try(func() { reply = d.catalog.stat(m) }) != nil {
+	if v.Read(func(r *rules.ViewReader) { reply = files{r}.stat(m) }) != nil {
 		return nil // the actor meets the same failure, and handles it
 	}
-	d.shown.Store(reply.Applied)
+	raise(&d.shown, reply.Applied)
 	return reply
 }

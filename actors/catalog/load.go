@@ -56,6 +56,7 @@ func (c *Catalog) load(ctx *runtime.Context, rebuild error) {
 // unload stops all use of the index.
 func (c *Catalog) unload() {
 	c.abortSnapshot()
+	c.cfg.Direct.publish(nil)
 	if c.cat != nil && c.cfg.Loaded != nil {
 		c.cfg.Loaded(nil, nil)
 	}
@@ -186,6 +187,7 @@ func (c *Catalog) takeOver(ctx *runtime.Context, l *loaded) {
 	c.setConf(logconf.Start(l.conf, l.cat.Applied(), c.cfg.Takeover))
 	c.ix.Persist(c.indexState)
 	c.ix.Flush()
+	c.cfg.Direct.publish(c.cat)
 	c.syncing = true
 	if c.cfg.Loaded != nil {
 		c.cfg.Loaded(c.cat, func() *raftpb.ConfState { return c.conf })
@@ -230,6 +232,7 @@ func (c *Catalog) fail(ctx *runtime.Context, err error) {
 		c.ix.Invalidate()
 	}
 	c.ended = true
+	c.cfg.Direct.publish(nil)
 	ctx.Runtime().Halt(err)
 }
 

@@ -9,7 +9,6 @@ import (
 	"tiercel/cluster/affected"
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -66,11 +65,22 @@ func (c *Catalog) refuse(ctx *runtime.Context, m *messages.Lookup, err error) {
 	ctx.ReplyBulk(reply)
 }
 
+// follows reports whether the index of a lookup belongs to this catalog's log.
+func (c *Catalog) follows(m *messages.Lookup) bool {
+	return m.ConfirmedBy == nil || rules.Follows(c.cat.Cluster(), c.term, m.ConfirmedBy)
+}
+
 func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) {
-	if m.ConfirmedBy != nil && !rules.Follows(c.cat.Cluster(), c.term, m.ConfirmedBy) {
+	if !c.follows(m) {
 		ctx.Send(to, &messages.LookupReply{Header: messages.ReplyHeader(m.Header)})
 		return
 	}
+	if !c.offload(ctx, to, m) {
+		c.answerHere(ctx, to, m)
+	}
+}
+
+func (c *Catalog) answerHere(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) {
 	reply := &messages.LookupReply{
 		Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied(),
 		Answers: make([]*messages.LookupAnswer, 0, len(m.Items)),
@@ -83,10 +93,8 @@ func (c *Catalog) answer(ctx *runtime.Context, to *actor.PID, m *messages.Lookup
 
 func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *messages.LookupAnswer {
 	switch k := item.Kind.(type) {
-	case *messages.LookupItem_Stat:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(k.Stat)}}
-	case *messages.LookupItem_Manifest:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(k.Manifest)}}
+	case *messages.LookupItem_Stat, *messages.LookupItem_Manifest:
+		return files{c.cat}.answer(item)
 	case *messages.LookupItem_List:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_List{List: c.list(k.List)}}
 	case *messages.LookupItem_Status:
@@ -119,107 +127,6 @@ func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *m
 	return &messages.LookupAnswer{}
 }
 
-func (c *Catalog) stat(m *messages.Stat) *messages.StatReply {
-	reply := &messages.StatReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
-	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
-	if row == nil || row.DeleteMarker {
-		reply.Error = messages.FromError(c.missing(m, row))
-		return reply
-	}
-	reply.Row = row
-	if row.Manifest == 0 || c.lost(row.Extents) || m.WithVolumes {
-		// A reader needs to know who holds the extents it is given.
-		extents := row.Extents
-		if row.Manifest != 0 {
-			extents = c.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
-		}
-		reply.Volumes = c.volumesOf(extents)
-		reply.Away = c.away(reply.Volumes)
-	}
-	cluster := c.cat.Cluster()
-	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
-	if m.TierOf != "" {
-		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
-		reply.ClusterVersion = cluster.GetClusterVersion()
-	}
-	reply.ReplicationFactor = cluster.GetReplicationFactor()
-	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier),
-		int(cluster.GetReplicationFactor())))
-	return reply
-}
-
-// missing returns the error of a Stat that found nothing, or a delete marker.
-func (c *Catalog) missing(m *messages.Stat, marker *messages.FileRow) error {
-	err := model.Errorf(model.CodeNotFound, "stat", "there is no file %s", m.Path)
-	switch {
-	case m.VersionId == 0:
-		marker = c.cat.Newest(m.Tenant, m.Path)
-	case marker == nil:
-		err = model.Errorf(model.CodeNotFound, "stat", "%s has no such version; it may have expired", m.Path)
-	default:
-		err = model.Errorf(model.CodeNotFound, "stat",
-			"this version of %s is a delete marker and has no content", m.Path)
-	}
-	if marker != nil {
-		return err.With(model.DetailDeleteMarker, rules.MarkerName(marker))
-	}
-	return err
-}
-
-// lost reports whether any extent is known to be gone, so that the reader gets an explanation instead of a short file.
-func (c *Catalog) lost(extents []*messages.Extent) bool {
-	for _, e := range extents {
-		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && rules.ExtentState(v, e) != rules.ExtentOK {
-			return true
-		}
-	}
-	return false
-}
-
-// volumesOf returns the rows of the volumes that hold extents, each once.
-func (c *Catalog) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
-	var rows []*messages.VolumeRow
-	seen := make(map[uint64]bool, 4)
-	for _, e := range extents {
-		if seen[e.Volume] {
-			continue
-		}
-		seen[e.Volume] = true
-		if v, ok := c.cat.Volume(e.Volume); ok {
-			rows = append(rows, v)
-		}
-	}
-	return rows
-}
-
-// away returns the members of the volumes that are down or have left. Readers need not wait for them.
-func (c *Catalog) away(rows []*messages.VolumeRow) (nodes []string) {
-	for _, row := range rows {
-		for _, m := range row.Members {
-			if w, ok := c.cat.Worker(m.Node); ok && w.State >= messages.WorkerState_UNREACHABLE &&
-				!slices.Contains(nodes, m.Node) {
-				nodes = append(nodes, m.Node)
-			}
-		}
-	}
-	return nodes
-}
-
-func (c *Catalog) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
-	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
-	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
-	if row == nil || row.Version != m.Version || row.Manifest == 0 {
-		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
-			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read",
-			m.Version, m.Path))
-		return reply
-	}
-	reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
-	reply.Volumes = c.volumesOf(reply.Extents)
-	reply.Away = c.away(reply.Volumes)
-	return reply
-}
-
 func (c *Catalog) list(m *messages.List) *messages.ListReply {
 	reply := c.cat.Page(m)
 	reply.Header = messages.ReplyHeader(m.Header)
@@ -232,10 +139,10 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 	for _, entry := range page.GetEntries() {
 		extents = append(extents, entry.Row.GetExtents()...)
 	}
-	volumes := c.volumesOf(extents)
+	volumes := files{c.cat}.volumesOf(extents)
 	return &messages.ReadLinkReply{
 		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Page: page, Volumes: volumes,
-		Away: c.away(volumes),
+		Away: files{c.cat}.away(volumes),
 	}
 }
 
@@ -271,7 +178,7 @@ func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.Describ
 			reply.Volumes = append(reply.Volumes, row)
 		}
 	}
-	reply.Away = c.away(reply.Volumes)
+	reply.Away = files{c.cat}.away(reply.Volumes)
 	return reply
 }
 

@@ -23,7 +23,7 @@ const (
 )
 
 // snapshotting is a snapshot in progress. It is written and then read back in steps, outside the mailbox, while entries
-// are applied. While a step runs, only that step uses out, check and verified.
+// are applied. While a step runs, only that step reads walk, and uses out, check and verified.
 type snapshotting struct {
 	to       *actor.PID
 	walk     kv.Walk
@@ -56,7 +56,8 @@ func (c *Catalog) onTakeSnapshot(ctx *runtime.Context) {
 				"nothing has changed since the last snapshot, or a snapshot is in progress"))})
 		return
 	}
-	s := &snapshotting{to: ctx.Sender(), walk: c.ix.Snapshot(), applied: c.cat.Applied(), reportedAt: ctx.Now()}
+	s := &snapshotting{to: ctx.Sender(), applied: c.cat.Applied(), reportedAt: ctx.Now()}
+	s.walk.View = c.ix.Snapshot()
 	s.meta = snapshot.Meta{
 		Index: c.cat.Applied(), Term: c.term, Conf: c.encodedConf,
 		StateHash: c.cat.StateHash(), ClusterVersion: c.cat.Cluster().GetClusterVersion(),
@@ -83,18 +84,20 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	if !s.paced(began) {
 		bytes *= fullSpeedChunks
 	}
-	var pairs []kv.Pair
-	if s.out != nil {
-		pairs = s.walk.Next(bytes)
-	}
 	ctx.Offload(func() any {
+		var pairs []kv.Pair
 		var err error
+		if s.out != nil && s.check == nil {
+			err = kv.Try(func() { pairs = s.walk.Next(bytes) })
+		}
 		switch {
+		case err != nil:
 		case s.out == nil:
 			s.out, err = snapshot.Create(rt.FS(), s.meta)
 		case pairs != nil:
 			err = s.out.WriteChunk(pairs)
 		case s.check == nil:
+			s.walk.Close()
 			if err = s.flushed(); err == nil { // else a restart would find the index too old, and rebuild it
 				s.check, err = snapshot.NewReader(rt.FS(), s.meta.Index, nil), s.out.Finish()
 			}

@@ -34,12 +34,28 @@ type faultyIndex struct {
 	store *faultyStore
 }
 
-func (x *faultyIndex) Get(key string) (string, bool) {
-	if x.store.failReads {
-		x.store.err = syscall.EIO
+func (s *faultyStore) read() {
+	if s.failReads {
+		s.err = syscall.EIO
 		panic(kv.Failure{Err: syscall.EIO})
 	}
+}
+
+func (x *faultyIndex) Get(key string) (string, bool) {
+	x.store.read()
 	return x.Stored.Get(key)
+}
+
+func (x *faultyIndex) Snapshot() kv.View { return faultyView{x.Stored.Snapshot(), x.store} }
+
+type faultyView struct {
+	kv.View
+	store *faultyStore
+}
+
+func (v faultyView) Get(key string) (string, bool) {
+	v.store.read()
+	return v.View.Get(key)
 }
 
 func (x *faultyIndex) Flush() func() error {

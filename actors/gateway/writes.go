@@ -41,12 +41,7 @@ func newPut(m *messages.Put) (*op, error) {
 // cloneAttributes makes a shallow copy of f, because the gateway may set the tier and a message must not change after
 // it was sent.
 func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
-	return &messages.FileAttributes{
-		Tenant: f.GetTenant(), Path: f.GetPath(), Tier: f.GetTier(), TierAsked: f.GetTierAsked(),
-		ContentType: f.GetContentType(), Meta: f.GetMeta(),
-		SizeBytes: f.GetSizeBytes(), Crc32C: f.GetCrc32C(), Conditions: f.GetConditions(),
-		ModifiedUnixMs: f.GetModifiedUnixMs(), LinkStamp: f.GetLinkStamp(), Lock: f.GetLock(),
-	}
+	return new(messages.FileAttributes).CopyFrom(f)
 }
 
 func checkPut(f *messages.FileAttributes, idempotencyKey string, body []byte) error {

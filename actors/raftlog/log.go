@@ -76,12 +76,16 @@ type Log struct {
 	leading      bool
 	leader       uint64
 	term         uint64
-	ownTermIndex uint64     // first index of the own term, or 0
-	ownTermDone  bool       // that entry is applied
-	held         []heldRead // waiting for an own-term entry
-	reads        map[uint64]heldRead
-	nextRead     uint64
-	encoded      encodedPuts
+	ownTermIndex uint64 // first index of the own term, or 0
+	ownTermDone  bool   // that entry is applied
+	// directIndex is the read index of direct lookups. It stands still while no other node has the log: then only this
+	// node's catalog reveals entries, so a lookup need not wait for those that are committed and not yet applied.
+	directIndex uint64
+	encoder     messages.CommandEncoder
+	held        []heldRead // waiting for an own-term entry
+	reads       map[uint64]heldRead
+	nextRead    uint64
+	encoded     encodedPuts
 
 	conf            *raftpb.ConfState
 	changing        uint64 // index of the newest configuration change
@@ -126,10 +130,16 @@ type retryDisk struct{}
 // Receive handles one message. Meanwhile there is no read index, because any message may add voters or end leadership.
 func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.cfg.ReadIndex(0)
+	hadLearners := len(l.conf.GetLearners()) > 0
 	l.handle(ctx, msg)
 	// The only voter is its own quorum. Raft answers its ReadIndex in the same way.
 	if l.leading && l.ownTermDone && l.alone() && !l.history.givingUp {
-		l.cfg.ReadIndex(l.loneReadIndex())
+		if l.directIndex == 0 || hadLearners || len(l.conf.GetLearners()) > 0 {
+			l.directIndex = l.loneReadIndex()
+		}
+		l.cfg.ReadIndex(l.directIndex)
+	} else {
+		l.directIndex = 0
 	}
 }
 
@@ -253,7 +263,7 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	}
 	entries := make([]*raftpb.Entry, 0, len(m.Commands))
 	for _, c := range m.Commands {
-		data, err := messages.MarshalDeterministic(c)
+		data, err := l.encoder.Encode(c)
 		if err == nil && len(data) > model.MaxCommandBytes {
 			err = model.Errorf(model.CodeTooLarge, "propose",
 				"a command of %d bytes is above the limit of %d", len(data), model.MaxCommandBytes)

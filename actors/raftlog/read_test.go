@@ -155,8 +155,10 @@ func TestLog_ANewLeaderIsNotReadyByWhatItAppliesOfEarlierTerms(t *testing.T) {
 func TestLog_OnlyALoneVoterOffersAReadIndexWithoutAQuorumCheck(t *testing.T) {
 	r := newRig(t, 1, 3, 1)
 	m := r.leader()
+	first := m.readIndex
+	require.NotZero(t, first)
 	r.command()
-	require.Equal(t, m.now.applied, m.readIndex)
+	require.Equal(t, first, m.readIndex, "without learners, lookups do not wait for new entries")
 
 	m.mute = true
 	m.restart(true)
@@ -165,12 +167,13 @@ func TestLog_OnlyALoneVoterOffersAReadIndexWithoutAQuorumCheck(t *testing.T) {
 	m.mute = false
 	m.sayApplied()
 	r.command()
-	require.Equal(t, m.now.applied, m.readIndex)
+	require.Greater(t, m.readIndex, first+1, "it covers the entries of earlier terms")
 
 	all := []uint64{m.id, r.members[1].id, r.members[2].id}
 	require.Nil(t, m.change(all[:1], all[1:]))
 	r.world.Run(2 * time.Second)
-	require.NotZero(t, m.readIndex, "learners cannot elect a leader")
+	r.command()
+	require.Equal(t, m.now.applied, m.readIndex, "learners cannot elect a leader, but they serve reads")
 	require.Nil(t, m.change(all, nil))
 	r.until("the voters do not change", func() bool { return len(m.now.conf.Voters) == 3 })
 	for _, each := range r.members {

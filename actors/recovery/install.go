@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
+	"tiercel/store/kv"
 	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 	"tiercel/store/wal"
@@ -128,7 +129,7 @@ func writeSnapshot(fs vfs.FS, b *base, raftID, term uint64) error {
 	if err != nil {
 		return err
 	}
-	walk := b.ix.Snapshot()
+	walk := kv.Walk{View: b.ix.Snapshot()}
 	defer walk.Close()
 	for pairs := walk.Next(chunkBytes); pairs != nil && err == nil; pairs = walk.Next(chunkBytes) {
 		err = out.WriteChunk(pairs)

@@ -11,12 +11,12 @@ import (
 
 // Catalog applies commands to the rows of an index, and reads them.
 type Catalog struct {
+	reader
 	ix      kv.Index
 	hash    multiset
 	applied uint64
 	// applying is the index of the entry that is being applied.
 	applying uint64
-	halted   error
 	batch    bool
 	knows    uint32 // newest cluster version of this program
 
@@ -61,9 +61,15 @@ type Catalog struct {
 
 	dirty   []cachedRow
 	buf     []byte           // for encoding
-	scratch []byte           // for decoding
 	records []record         // for account
 	file    messages.FileRow // for encoding
+}
+
+// reader is the part of a catalog that looks up files. It needs only rows, so it also reads a View.
+type reader struct {
+	rows    kv.Reader
+	scratch []byte // for decoding
+	halted  error
 }
 
 // entry is a command with its log index.
@@ -184,7 +190,7 @@ func (c *Catalog) Recompute() []byte {
 }
 
 // halt stops the catalog permanently. Only the first reason is kept.
-func (c *Catalog) halt(code model.Code, format string, args ...any) {
+func (c *reader) halt(code model.Code, format string, args ...any) {
 	if c.halted == nil {
 		c.halted = model.Errorf(code, "catalog", format, args...)
 	}

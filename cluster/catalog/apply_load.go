@@ -67,6 +67,7 @@ func Reopen(ix kv.Index, knows uint32, summary []byte) *Catalog {
 
 func empty(ix kv.Index, knows uint32) *Catalog {
 	return &Catalog{
+		reader:    reader{rows: ix},
 		knows:     knows,
 		ix:        ix,
 		workers:   map[string]*messages.WorkerRow{},

@@ -67,10 +67,14 @@ func (m *memIndex) Ascend(from string, fn func(key, value string) bool) {
 	}
 }
 
+func (m *memIndex) Range(from, to string, fn func(key, value string) bool) {
+	m.Ascend(from, func(key, value string) bool { return (to == "" || key < to) && fn(key, value) })
+}
+
 func (m *memIndex) Len() int          { return len(m.keys) }
 func (m *memIndex) Begin()            { m.inBatch = true }
 func (m *memIndex) End()              { m.inBatch = false }
-func (m *memIndex) Snapshot() kv.Walk { panic("the catalog takes no snapshots") }
+func (m *memIndex) Snapshot() kv.View { panic("the catalog takes no snapshots") }
 
 // count is the number of rows under a key prefix.
 func (m *memIndex) count(prefix string) int {

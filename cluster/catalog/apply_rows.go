@@ -129,15 +129,15 @@ func (c *Catalog) encodeBuf(row proto.Message) []byte {
 }
 
 // get decodes the row at key. It reports false if there is none, or if it is damaged.
-func (c *Catalog) get(key string, row proto.Message) bool {
-	value, ok := c.ix.Get(key)
+func (c *reader) get(key string, row proto.Message) bool {
+	value, ok := c.rows.Get(key)
 	return ok && c.decode(key, value, row)
 }
 
 func sameRow[R proto.Message](a, b R) bool { return proto.Equal(a, b) }
 
 // decode reads a row. It halts the catalog if the row is damaged.
-func (c *Catalog) decode(key, value string, row proto.Message) bool {
+func (c *reader) decode(key, value string, row proto.Message) bool {
 	c.scratch = append(c.scratch[:0], value...)
 	if err := messages.UnmarshalRow(c.scratch, row); err != nil {
 		c.halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", key, err)
@@ -147,8 +147,8 @@ func (c *Catalog) decode(key, value string, row proto.Message) bool {
 }
 
 // fileAt returns the file row of a key, or nil.
-func (c *Catalog) fileAt(key string) *messages.FileRow {
-	value, ok := c.ix.Get(key)
+func (c *reader) fileAt(key string) *messages.FileRow {
+	value, ok := c.rows.Get(key)
 	if !ok {
 		return nil
 	}

@@ -21,7 +21,8 @@
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes
 // the changed ones back.
 //
-// Only one goroutine may use a catalog at a time. Read first: apply.go, file.go, file_extents.go, retry_sessions.go.
+// Only one goroutine may use a catalog at a time; others read a View. Read first: apply.go, file.go, file_extents.go,
+// retry_sessions.go.
 //
 // # Subjects
 //
@@ -31,6 +32,7 @@
 //	subject    files, after the prefix                what it decides
 //	apply      hash keys limits load proposals        how an entry reaches its rule, how rows are stored and hashed,
 //	           queries rejections rows validation     and how a rejection is worded
+//	           views
 //	retry      idempotency sessions                   whether a command repeats an earlier one
 //	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
 //	worker     jobs                                   which workers exist, their states, and the jobs that move data

@@ -101,7 +101,7 @@ func (c *Catalog) writeManifest(id, from uint64, extents []*messages.Extent) {
 }
 
 // chunk returns the extents of one row of a manifest, or nil if there is no such row.
-func (c *Catalog) chunk(id uint64, n uint32) []*messages.Extent {
+func (c *reader) chunk(id uint64, n uint32) []*messages.Extent {
 	row := &messages.ManifestRow{}
 	if !c.get(manifestKey(id, n), row) {
 		return nil
@@ -132,7 +132,7 @@ func (c *Catalog) lostSince(index uint64, extents []*messages.Extent, manifest u
 
 // Manifest returns up to most extents of a manifest from position first on, and none at its end. It decodes whole rows
 // of ManifestChunkExtents, so callers should read in large batches.
-func (c *Catalog) Manifest(id, first uint64, most int) []*messages.Extent {
+func (c *reader) Manifest(id, first uint64, most int) []*messages.Extent {
 	if first/ManifestChunkExtents > MaxUploadExtents/ManifestChunkExtents {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (c *Catalog) Manifest(id, first uint64, most int) []*messages.Extent {
 }
 
 // Extents returns all extents of a file, from its row or from its manifest.
-func (c *Catalog) Extents(row *messages.FileRow) []*messages.Extent {
+func (c *reader) Extents(row *messages.FileRow) []*messages.Extent {
 	if row.Manifest != 0 {
 		return c.Manifest(row.Manifest, 0, int(row.ManifestExtents))
 	}

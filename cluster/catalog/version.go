@@ -16,7 +16,7 @@ import (
 
 // Version returns a copy of the row of one version of a file, which may be a delete marker, or nil. The id 0 means the
 // current file, and model.NullVersion the version that was written without versioning.
-func (c *Catalog) Version(tenant, path string, id uint64) *messages.FileRow {
+func (c *reader) Version(tenant, path string, id uint64) *messages.FileRow {
 	row := c.fileAt(fileKey(tenant, path))
 	switch {
 	case id == 0 || id == row.VersionID() || id == row.GetVersion():
@@ -33,24 +33,28 @@ func (c *Catalog) Version(tenant, path string, id uint64) *messages.FileRow {
 }
 
 // Newest returns the current file of a path, or else its newest delete marker, or nil.
-func (c *Catalog) Newest(tenant, path string) *messages.FileRow {
+func (c *reader) Newest(tenant, path string) *messages.FileRow {
 	return c.before(tenant, path, model.NullVersion)
 }
 
 // before returns the newest version or delete marker of a path whose id is below a positive one, or nil.
-func (c *Catalog) before(tenant, path string, id uint64) *messages.FileRow {
+func (c *reader) before(tenant, path string, id uint64) *messages.FileRow {
 	if row := c.fileAt(fileKey(tenant, path)); row != nil && row.VersionID() < id {
 		return row
 	}
-	if key, _ := c.seek(oldKey(tenant, path, id-1)); strings.HasPrefix(key, oldPrefix(tenant, path)) {
-		return c.fileAt(key)
-	}
-	return nil
+	var row *messages.FileRow
+	c.rows.Range(oldKey(tenant, path, id-1), fileKey(tenant, oldBegin+path+pastPath), func(key, value string) bool {
+		if found := new(messages.FileRow); c.decode(key, value, found) {
+			row = found
+		}
+		return false
+	})
+	return row
 }
 
 // oldNull returns the null version of a path if it is an old version or a delete marker, or nil.
-func (c *Catalog) oldNull(tenant, path string) *messages.FileRow {
-	value, _ := c.ix.Get(nullKey(tenant, path))
+func (c *reader) oldNull(tenant, path string) *messages.FileRow {
+	value, _ := c.rows.Get(nullKey(tenant, path))
 	id, ok := parseHex(value, 16)
 	if !ok {
 		return nil

@@ -25,7 +25,7 @@ func (r *request) authenticate() (err error) {
 	case r.form != nil:
 		r.Grant = r.form.Fields["policy"]
 	case r.field("authorization") == "":
-		r.Grant = r.bucket + "/" + r.key
+		r.Grant = r.wire.HostBucket + r.wire.Path
 	}
 	return err
 }

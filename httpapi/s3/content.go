@@ -3,6 +3,8 @@ package s3
 import (
 	"cmp"
 	"crypto/md5"
+	"crypto/sha512"
+	"encoding/base64"
 	"encoding/hex"
 	"hash"
 	"io"
@@ -186,9 +188,15 @@ func (c *content) verify() error {
 
 // late returns the system attributes that are known once the body was read.
 func (c *content) late() map[string]string {
-	meta := map[string]string{string(metaETag): hex.EncodeToString(c.md5.Sum(nil))}
+	raw := make([]byte, 0, sha512.Size)
+	text := hex.AppendEncode(make([]byte, 0, 160), c.md5.Sum(raw))
+	if c.hash != nil { // as sum.stored, in the same allocation
+		text = base64.StdEncoding.AppendEncode(append(append(text, c.sent.algorithm...), ':'), c.hash.Sum(raw))
+	}
+	both := string(text)
+	meta := map[string]string{string(metaETag): both[:2*md5.Size]}
 	if c.hash != nil {
-		meta[string(metaChecksum)] = sum{c.sent.algorithm, checksum.Encode(c.hash)}.stored()
+		meta[string(metaChecksum)] = both[2*md5.Size:]
 	}
 	if c.extra != nil {
 		meta[string(metaDefaultSum)] = checksum.Encode(c.extra)

@@ -165,7 +165,8 @@ func hostBucket(host, domain string) string {
 }
 
 func isAmz(name string) bool {
-	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
+	return len(name) > len("x-amz-") && name[1] == '-' &&
+		(name[:6] == "x-amz-" || name[:6] == "X-Amz-" || strings.EqualFold(name[:6], "x-amz-"))
 }
 
 // collectFields gathers the x-amz-* headers, and the parameters that a presigned URL has in their place. A signature

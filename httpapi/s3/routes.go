@@ -75,7 +75,7 @@ func (r *request) route() error {
 	}
 	var chosen selector
 	for _, p := range r.query {
-		if p.Name == "" || r.candidates[selector{p.Name, false}] == nil {
+		if p.Name == "" || isAmz(p.Name) || r.candidates[selector{p.Name, false}] == nil {
 			continue
 		}
 		if chosen.subresource != "" && chosen.subresource != p.Name {
@@ -112,8 +112,8 @@ func (r *request) checkParams(subresource string) error {
 	for _, p := range r.query {
 		known := false
 		switch name := p.Name; {
-		case name == "" || name == subresource || name == "x-id" || name == paramTenant || signature.IsParam(name),
-			isAmz(name), r.method == http.MethodOptions:
+		case isAmz(name), name == "" || name == subresource || name == "x-id" || name == paramTenant,
+			signature.IsParam(name), r.method == http.MethodOptions:
 			known = true
 		case r.key == "" && reads(r.method):
 			known = p.Value != "" || slices.Contains(listParams, name)

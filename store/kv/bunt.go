@@ -12,10 +12,10 @@ import (
 //
 // In memory and without expiry, buntdb fails only if this file misuses it, so its errors are panics.
 type buntIndex struct {
-	db   *buntdb.DB
-	tx   *buntdb.Tx // between Begin and End
-	len  int
-	walk *indexWalk // the walk in progress
+	db    *buntdb.DB
+	tx    *buntdb.Tx // between Begin and End
+	len   int
+	views []*buntView // that may be open
 }
 
 // NewIndex makes an empty index in memory. The garbage collector frees it, and the ticker that buntdb keeps.
@@ -112,12 +112,10 @@ func (x *buntIndex) Set(key, value string) (previous string, replaced bool) {
 		var err error
 		previous, replaced, err = tx.Set(key, value, nil)
 		must(err)
+		x.changed(key, oldRow{previous, replaced})
 	})
 	if !replaced {
 		x.len++
-	}
-	if x.walk != nil {
-		x.walk.changed(key, previous, replaced)
 	}
 	return previous, replaced
 }
@@ -129,13 +127,11 @@ func (x *buntIndex) Delete(key string) (previous string, deleted bool) {
 		previous, err = tx.Delete(key)
 		if deleted = !errors.Is(err, buntdb.ErrNotFound); deleted {
 			must(err)
+			x.changed(key, oldRow{previous, true})
 		}
 	})
 	if deleted {
 		x.len--
-		if x.walk != nil {
-			x.walk.changed(key, previous, true)
-		}
 	}
 	return previous, deleted
 }
@@ -143,6 +139,11 @@ func (x *buntIndex) Delete(key string) (previous string, deleted bool) {
 // Ascend implements Index. fn must not change the index.
 func (x *buntIndex) Ascend(from string, fn func(key, value string) bool) {
 	x.read(func(tx *buntdb.Tx) { must(tx.AscendGreaterOrEqual("", from, fn)) })
+}
+
+// Range implements Reader.
+func (x *buntIndex) Range(from, to string, fn func(key, value string) bool) {
+	x.Ascend(from, func(key, value string) bool { return (to == "" || key < to) && fn(key, value) })
 }
 
 // Len implements Index.

@@ -2,11 +2,18 @@ package kv
 
 import "strings"
 
-// Index is an ordered map of strings, which holds the rows of the catalog. Keys are compared byte by byte. It is used
-// by one goroutine at a time, except that a snapshot's pieces may be encoded elsewhere once Next has returned them.
-type Index interface {
+// Reader reads an ordered map of strings. Keys are compared byte by byte.
+type Reader interface {
 	// Get returns the value of key.
 	Get(key string) (string, bool)
+	// Range calls fn for each pair with from <= key < to, in order, until fn returns false. An empty `to` is no limit.
+	// fn must not use the reader.
+	Range(from, to string, fn func(key, value string) bool)
+}
+
+// Index holds the rows of the catalog. It is used by one goroutine at a time.
+type Index interface {
+	Reader
 	// Set stores value and returns what it replaced.
 	Set(key, value string) (previous string, replaced bool)
 	// Delete removes key and returns what it held.
@@ -19,18 +26,34 @@ type Index interface {
 	// transaction. Reads see the batch's own writes.
 	Begin()
 	End()
-	// Snapshot begins a walk over the current state. Writes may continue, but the walk does not see them. Only one walk
-	// can be open at a time.
-	Snapshot() Walk
+	// Snapshot returns the current state. It must be called between batches.
+	Snapshot() View
 }
 
-// Walk returns a frozen state piece by piece, so that no piece holds
-// up writes.
-type Walk interface {
-	// Next returns the next pairs in key order, about maxBytes of them; nil at the end.
-	Next(maxBytes int) []Pair
-	// Close ends the walk, finished or not.
+// View is a state of an index that later writes do not change. It is safe for concurrent use, but not by a goroutine
+// that has a batch open. Its reads fail as described at Try, also after it or its index was closed.
+type View interface {
+	Reader
+	// Close frees the view. It may be called repeatedly.
 	Close()
+}
+
+// Walk reads a view piece by piece.
+type Walk struct {
+	View
+	from string
+}
+
+// Next returns the next pairs in key order, about maxBytes of them; nil at the end.
+func (w *Walk) Next(maxBytes int) (pairs []Pair) {
+	w.Range(w.from, "", func(key, value string) bool {
+		pairs, maxBytes = append(pairs, Pair{key, value}), maxBytes-len(key)-len(value)
+		return maxBytes > 0
+	})
+	if pairs != nil {
+		w.from = pairs[len(pairs)-1].Key + "\x00"
+	}
+	return pairs
 }
 
 // Pair is a key with its value.

@@ -92,15 +92,10 @@ func TestIndex_WrongUseIsNotSilent(t *testing.T) {
 	x.Begin()
 	assert.Panics(t, func() { x.Begin() })
 	x.End()
-	walk := x.Snapshot()
-	assert.Panics(t, func() { x.Snapshot() })
-	walk.Close()
-	walk.Close()
-	assert.NotPanics(t, func() { x.Snapshot().Close() })
 	require.NoError(t, x.Close())
 }
 
-func TestIndex_AWalkReturnsTheStateOfItsBeginningWhateverIsWritten(t *testing.T) {
+func TestIndex_AViewHasTheStateOfItsBeginningWhateverIsWritten(t *testing.T) {
 	eachEngine(t, walksWhileWritten)
 }
 
@@ -114,7 +109,7 @@ func walksWhileWritten(t *testing.T, newIndex func() kv.Stored) {
 			set(key(), fmt.Sprint("old", i))
 		}
 		want, got := maps.Clone(live), []pair(nil)
-		walk := x.Snapshot()
+		walk := kv.Walk{View: x.Snapshot()}
 		for step := 0; ; step++ {
 			x.Begin()
 			for i := range random.IntN(20) {
@@ -125,14 +120,16 @@ func walksWhileWritten(t *testing.T, newIndex func() kv.Stored) {
 					set(k, fmt.Sprint("new", step, i))
 				}
 			}
-			inBatch := random.IntN(2) == 0
-			if !inBatch {
-				x.End()
-			}
+			x.End()
+			from, to := key(), key()
+			value, found := walk.Get(from)
+			require.True(t, value == want[from] && found == (value != ""), "seed %d, key %s", seed, from)
+			inRange := maps.Clone(want)
+			maps.DeleteFunc(inRange, func(k, _ string) bool { return k < from || k >= to })
+			ranged := map[string]string{}
+			walk.Range(from, to, func(k, v string) bool { ranged[k] = v; return true })
+			require.Equal(t, inRange, ranged, "seed %d", seed)
 			pairs := walk.Next(1 + random.IntN(60))
-			if inBatch {
-				x.End()
-			}
 			if pairs == nil {
 				break
 			}
@@ -141,6 +138,10 @@ func walksWhileWritten(t *testing.T, newIndex func() kv.Stored) {
 			}
 		}
 		assert.Nil(t, walk.Next(100), "the end is the end")
+		walk.Close()
+		walk.Close()
+		require.ErrorIs(t, kv.Try(func() { walk.Get("1") }), kv.ErrClosed)
+		require.NoError(t, x.Err())
 		wantPairs := []pair{}
 		for _, k := range slices.Sorted(maps.Keys(want)) {
 			wantPairs = append(wantPairs, pair{k, want[k]})
@@ -165,6 +166,9 @@ func agreesWithAMap(t *testing.T, newIndex func() kv.Stored) {
 		x, live := newIndex(), map[string]string{}
 		for step := range 200 {
 			x.Begin()
+			if step%3 == 0 { // on disk, later lookups of the batch then use the cursor of this scan
+				x.Ascend(fmt.Sprint(1+random.IntN(2)), func(string, string) bool { return false })
+			}
 			for n, left, deletes := random.IntN(4000), 1<<random.IntN(10), random.IntN(2) == 0; left > 0; left-- {
 				key, value := fmt.Sprintf("%04d", n+left), fmt.Sprint(step)
 				want, had := live[key]
@@ -176,6 +180,9 @@ func agreesWithAMap(t *testing.T, newIndex func() kv.Stored) {
 					live[key] = value
 				}
 				require.True(t, previous == want && found == had, "seed %d, key %s", seed, key)
+				key = fmt.Sprintf("%04d", n+left+random.IntN(5)-2)
+				value, found = x.Get(key)
+				require.True(t, value == live[key] && found == (value != ""), "seed %d, key %s", seed, key)
 			}
 			if step%2 == 0 {
 				x.End()

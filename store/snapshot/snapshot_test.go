@@ -317,7 +317,7 @@ func TestIndex_LoadFillsFromASnapshot(t *testing.T) {
 	x.Load(pairsOf(5000))
 	w, err := Create(fsys, metaAt(1))
 	require.NoError(t, err)
-	walk := x.Snapshot()
+	walk := kv.Walk{View: x.Snapshot()}
 	for pairs := walk.Next(1000); pairs != nil; pairs = walk.Next(1000) {
 		require.NoError(t, w.WriteChunk(pairs))
 	}

@@ -1,6 +1,7 @@
 """Python client of Tiercel, a file and object store for AI infrastructure. Begin with Client."""
 
-from .aio import AsyncClient
+from typing import TYPE_CHECKING, Any
+
 from .arrays import ArrayFile
 from .client import Client
 from .errors import (
@@ -29,6 +30,18 @@ from .releases import Staging
 from .types import Change, FileInfo, Receipt, Release, Replica, Tier, TierState
 from .upload import Upload
 from .writer import Writer
+
+if TYPE_CHECKING:
+    from .aio import AsyncClient
+
+
+def __getattr__(name: str) -> Any:
+    if name != "AsyncClient":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from .aio import AsyncClient  # on first use, because asyncio is slow to import
+
+    return AsyncClient
+
 
 __version__ = "0.1.0"
 

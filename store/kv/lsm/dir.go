@@ -21,6 +21,8 @@ type Options struct {
 	FS   vfs.FS // nil: the real file system
 	// CacheBytes limits the block cache and the write buffers together.
 	CacheBytes int64
+	// OpenFiles limits the open files of one index; 0: 512. There is about one file for 30,000 rows.
+	OpenFiles int
 	// Tables are key prefixes, in order. Their rows are read from disk. All other rows are also in memory, in buntdb.
 	Tables []string
 	Log    *slog.Logger

@@ -1,6 +1,7 @@
 package lsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -22,7 +23,7 @@ const (
 	maxBufferBytes = 16 << 20
 	// Writes wait while Pebble has more write buffers, or more layers in level 0, than this.
 	maxBuffers, maxSublevels = 3, 16
-	maxOpenFiles             = 512
+	defaultOpenFiles         = 512
 
 	stallPause   = 2 * time.Millisecond
 	retryPause   = 100 * time.Millisecond // after a failed write
@@ -32,11 +33,15 @@ const (
 func bufferBytes(cacheBytes int64) int64 { return max(64<<10, min(cacheBytes/8, maxBufferBytes)) }
 
 func openIndex(u user, number uint64, exists bool) (x *index, err error) {
-	x = &index{user: u, number: number, small: kv.NewIndex()}
+	x = &index{
+		user: u, number: number, small: kv.NewIndex(), views: views{open: map[*view]bool{}},
+		cursors: make([]*pebble.Iterator, len(u.opt.Tables)),
+	}
 	opt := &pebble.Options{
 		FS: patientFS{u.opt.FS, x}, Logger: logger{x}, ErrorIfNotExists: exists,
 		FormatMajorVersion: pebble.FormatTableFormatV6, DisableWAL: true,
-		CacheSize: u.opt.CacheBytes, MemTableSize: uint64(bufferBytes(u.opt.CacheBytes)), MaxOpenFiles: maxOpenFiles,
+		CacheSize: u.opt.CacheBytes, MemTableSize: uint64(bufferBytes(u.opt.CacheBytes)),
+		MaxOpenFiles: cmp.Or(u.opt.OpenFiles, defaultOpenFiles),
 		// Pebble's own write stalls cannot be interrupted, so throttle replaces them.
 		MemTableStopWritesThreshold: math.MaxInt16, L0StopWritesThreshold: math.MaxInt16,
 		TargetFileSizes: [7]int64{4 << 20, 4 << 20, 8 << 20, 16 << 20, 16 << 20, 32 << 20, 32 << 20},
@@ -48,6 +53,7 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 			},
 		},
 	}
+	opt.Experimental.SpanPolicyFunc = u.splitAtTables
 	for i := range opt.Levels {
 		opt.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
 		if i < len(opt.Levels)-1 { // lookups ignore the filters of the last level
@@ -56,6 +62,19 @@ func openIndex(u user, number uint64, exists bool) (x *index, err error) {
 	}
 	x.db, err = x.open(opt)
 	return x, err
+}
+
+// splitAtTables ends a file where a table begins or ends. Otherwise each flushed file would span the older rows of the
+// tables between its first and last key, and compaction would rewrite these for rows that are only appended.
+func (d *Dir) splitAtTables(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	for _, table := range d.opt.Tables {
+		for _, bound := range []string{rowSpace + table, rowSpace + table + "\xff"} {
+			if string(start) < bound {
+				return pebble.SpanPolicy{}, []byte(bound), nil
+			}
+		}
+	}
+	return pebble.SpanPolicy{}, nil, nil
 }
 
 // open is pebble.Open, but returns after the first failure. Pebble waits for a flush there, and retries it for ever.
@@ -163,9 +182,8 @@ func (x *index) Close() (err error) {
 			x.flushBriefly()
 		}
 		x.closed.Store(true)
-		if x.walk != nil {
-			x.walk.Close()
-		}
+		x.views.close()
+		x.closeCursors()
 		if err = x.db.Close(); errors.Is(err, kv.ErrClosed) {
 			err = nil
 		}

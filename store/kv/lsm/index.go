@@ -3,7 +3,7 @@ package lsm
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -29,7 +29,10 @@ type index struct {
 	gaps   gaps // with many tombstones
 	ahead  gaps // into which new rows may go
 	misses int  // of lookups on disk
-	walk   *walk
+	views  views
+	// cursors has, by table, the iterator of the open batch's last scan there. A command that scans a table mostly
+	// continues nearby, and Pebble then steps forward where it would otherwise search each level.
+	cursors []*pebble.Iterator
 	// last is the newest lookup on disk. A write needs the previous value, which its caller has usually just read.
 	last struct {
 		key, value   string
@@ -45,7 +48,7 @@ type index struct {
 
 // resume reads what an existing index keeps in memory, and returns its user's state.
 func (x *index) resume() (state []byte, complete bool) {
-	value, complete := x.read([]byte(stateKey))
+	value, complete := x.read(x.reader(), []byte(stateKey))
 	rows, n := binary.Uvarint([]byte(value))
 	if !complete || n <= 0 {
 		return nil, false
@@ -60,14 +63,12 @@ func (x *index) resume() (state []byte, complete bool) {
 	return []byte(value[n:]), true
 }
 
-func (x *index) onDiskOnly(key string) bool {
-	for _, table := range x.opt.Tables {
-		if strings.HasPrefix(key, table) {
-			return true
-		}
-	}
-	return false
+// table returns the position of a key's table in Options.Tables, or -1.
+func (x *index) table(key string) int {
+	return slices.IndexFunc(x.opt.Tables, func(table string) bool { return strings.HasPrefix(key, table) })
 }
+
+func (x *index) onDiskOnly(key string) bool { return x.table(key) >= 0 }
 
 // encode returns the key of a row in Pebble, in a buffer that the next call overwrites.
 func (x *index) encode(key string) []byte {
@@ -82,8 +83,8 @@ func (x *index) reader() pebble.Reader {
 	return x.db
 }
 
-func (x *index) read(key []byte) (string, bool) {
-	value, closer, err := x.reader().Get(key)
+func (x *index) read(from pebble.Reader, key []byte) (string, bool) {
+	value, closer, err := from.Get(key)
 	if err == pebble.ErrNotFound { //nolint:errorlint // Pebble returns it as it is, and this is the common case
 		return "", false
 	}
@@ -117,16 +118,30 @@ func (x *index) lookup(key string) (value string, found bool) {
 		x.check(nil)
 		return "", false
 	}
-	if value, found = x.read(x.encode(key)); found {
+	if value, found = x.readRow(key); found {
 		return value, true
 	}
 	if x.misses++; x.misses%probeEvery == 0 {
-		x.Ascend(key, func(next, _ string) bool {
+		x.ascend(-1, key, func(next, _ string) bool {
 			x.ahead.add(key, next)
 			return false
 		})
 	}
 	return "", false
+}
+
+func (x *index) readRow(key string) (value string, found bool) {
+	table := x.table(key)
+	if x.cursors[table] == nil {
+		return x.read(x.reader(), x.encode(key))
+	}
+	x.ascend(table, key, func(next, stored string) bool {
+		if found = next == key; found {
+			value = stored
+		}
+		return false
+	})
+	return value, found
 }
 
 // Set implements kv.Index.
@@ -206,6 +221,7 @@ func (x *index) Begin() {
 func (x *index) End() { x.commit(x.batch) }
 
 func (x *index) commit(batch *pebble.Batch) {
+	x.closeCursors()
 	x.check(nil)
 	x.small.End()
 	if x.state != nil {
@@ -217,97 +233,4 @@ func (x *index) commit(batch *pebble.Batch) {
 	x.batch = nil
 	x.check(cmp.Or(batch.Commit(pebble.NoSync), batch.Close()))
 	x.throttle(written)
-}
-
-var rowBounds = pebble.IterOptions{LowerBound: []byte(rowSpace), UpperBound: []byte(stateKey)}
-
-// pairAt returns the row at a valid iterator. Key and value share one allocation.
-func (x *index) pairAt(it *pebble.Iterator) (key, value string) {
-	stored, err := it.ValueAndErr()
-	x.check(err)
-	name := it.Key()[len(rowSpace):]
-	both := string(name) + string(stored)
-	return both[:len(name)], both[len(name):]
-}
-
-// Ascend implements kv.Index. fn must not change the index.
-func (x *index) Ascend(from string, fn func(key, value string) bool) {
-	it, err := x.reader().NewIter(&rowBounds)
-	x.check(err)
-	defer it.Close() // its error is that of Error
-	key, value, steps := "", "", 0
-	for first := true; ; first = false {
-		if !first && len(x.gaps.sorted) > 0 {
-			from = key + "\x00"
-		}
-		var found bool
-		to, inGap := x.gaps.end(from)
-		if first || inGap {
-			found = it.SeekGE(x.encode(to))
-		} else {
-			found = it.Next()
-		}
-		if !found {
-			x.check(it.Error())
-			return // the small tables sort last and have few tombstones, so there is no gap to remember
-		}
-		previous, before := key, steps
-		key, value = x.pairAt(it)
-		if steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]; inGap || steps-before >= minGapSteps {
-			if !first {
-				from = previous + "\x00"
-			}
-			x.gaps.add(from, key)
-		}
-		if !fn(key, value) {
-			return
-		}
-	}
-}
-
-// Snapshot implements kv.Index.
-func (x *index) Snapshot() kv.Walk {
-	if x.check(nil); x.walk != nil {
-		panic(errors.New("lsm: a snapshot walk is in progress"))
-	}
-	x.walk = &walk{x: x, snapshot: x.db.NewSnapshot()}
-	return x.walk
-}
-
-// walk implements kv.Walk. It keeps no iterator between its steps, which would keep replaced files on disk.
-type walk struct {
-	x        *index
-	snapshot *pebble.Snapshot // nil after Close
-	from     string
-}
-
-// Next implements kv.Walk.
-func (w *walk) Next(maxBytes int) (pairs []kv.Pair) {
-	if w.x.check(nil); w.snapshot == nil {
-		return nil
-	}
-	it, err := w.snapshot.NewIter(&rowBounds)
-	w.x.check(err)
-	defer it.Close() // its error is that of Error
-	for found, bytes := it.SeekGE(w.x.encode(w.from)), 0; found; found = it.Next() {
-		key, value := w.x.pairAt(it)
-		pairs = append(pairs, kv.Pair{Key: key, Value: value})
-		if bytes += len(key) + len(value); bytes >= maxBytes {
-			break
-		}
-	}
-	if w.x.check(it.Error()); len(pairs) == 0 {
-		w.Close()
-		return nil
-	}
-	w.from = pairs[len(pairs)-1].Key + "\x00"
-	return pairs
-}
-
-// Close implements kv.Walk.
-func (w *walk) Close() {
-	if w.snapshot != nil {
-		_ = w.snapshot.Close() // never fails
-		w.snapshot, w.x.walk = nil, nil
-	}
 }

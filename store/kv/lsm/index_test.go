@@ -51,7 +51,8 @@ func TestFailedRead_IsNeitherAMissingRowNorTheEndOfTheRows(t *testing.T) {
 	for name, read := range map[string]func(x kv.Stored){
 		"Get":    func(x kv.Stored) { x.Get(rowKey(2, rowsPerBatch/2)) },
 		"Ascend": func(x kv.Stored) { x.Ascend("", func(string, string) bool { return true }) },
-		"Walk":   func(x kv.Stored) { x.Snapshot().Next(1 << 30) },
+		"Walk":   func(x kv.Stored) { (&kv.Walk{View: x.Snapshot()}).Next(1 << 30) },
+		"View":   func(x kv.Stored) { x.Snapshot().Get(rowKey(2, rowsPerBatch/2)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs, broken := failing(vfs.NewMem(), syscall.EIO, errorfs.OpFileReadAt)

@@ -72,7 +72,8 @@ func (x *spilling) spill() {
 	})
 	dir.impatient, x.scratch.dirs = true, append(x.scratch.dirs, dir)
 	if err := dir.Attach().Create(func(onDisk kv.Stored) error {
-		walk := x.Snapshot()
+		walk := kv.Walk{View: x.Snapshot()}
+		defer walk.Close()
 		for pairs := walk.Next(1 << 20); pairs != nil; pairs = walk.Next(1 << 20) {
 			onDisk.Load(pairs)
 		}

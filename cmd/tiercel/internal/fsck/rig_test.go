@@ -140,7 +140,7 @@ func (r *rig) snapshot() {
 	}
 	w, err := snapshot.Create(r.fs, meta)
 	require.NoError(r.t, err)
-	walk := r.index.Snapshot()
+	walk := kv.Walk{View: r.index.Snapshot()}
 	for pairs := walk.Next(1 << 20); pairs != nil; pairs = walk.Next(1 << 20) {
 		require.NoError(r.t, w.WriteChunk(pairs))
 	}

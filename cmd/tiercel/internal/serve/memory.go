@@ -62,6 +62,6 @@ func sizeMemory(limit int64) memory {
 func (s *serving) newIndexes() *lsm.Dir {
 	return lsm.NewDir(lsm.Options{
 		Path: filepath.Join(s.cfg.DataDir, "index"), CacheBytes: cmp.Or(s.cfg.IndexCache, s.memory.index),
-		Tables: catalog.LargeTables, Log: s.log,
+		OpenFiles: min(openFiles()/8, 16_384), Tables: catalog.LargeTables, Log: s.log,
 	})
 }

@@ -1,0 +1,182 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// maxOffloaded limits the lookups that read a view. Further ones are answered in the mailbox, which slows their
+// senders.
+const maxOffloaded = 8
+
+// lookedUp is the result of an offloaded lookup. reply is nil if the view has failed.
+type lookedUp struct {
+	waitingLookup
+	reply *messages.LookupReply
+}
+
+// offload answers a lookup of single files from the current view, so that its disk reads delay neither the next batch
+// nor other lookups. It reports whether it has taken the lookup.
+func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) bool {
+	other := func(item *messages.LookupItem) bool { return item.GetStat() == nil && item.GetManifest() == nil }
+	if !c.onDisk || c.offloaded >= maxOffloaded || len(m.Items) == 0 || slices.ContainsFunc(m.Items, other) {
+		return false
+	}
+	v := c.cfg.Direct.acquire()
+	if v == nil {
+		return false
+	}
+	c.offloaded++
+	ctx.Offload(func() any {
+		defer v.release()
+		reply := &messages.LookupReply{Header: messages.ReplyHeader(m.Header), Applied: v.Applied()}
+		if v.Read(func(r *rules.ViewReader) {
+			for _, item := range m.Items {
+				reply.Answers = append(reply.Answers, files{r}.answer(item))
+			}
+		}) != nil {
+			reply = nil
+		}
+		return lookedUp{waitingLookup{to, m}, reply}
+	})
+	return true
+}
+
+// onLookedUp sends a reply. After a failure it repeats the lookup with the index itself, where a failure stops the
+// node. If the catalog was replaced meanwhile, the sender repeats it.
+func (c *Catalog) onLookedUp(ctx *runtime.Context, m lookedUp) {
+	if c.offloaded--; m.reply != nil {
+		ctx.SendBulk(m.from, m.reply)
+	} else if c.cat != nil && c.cat.Applied() >= m.req.MinApplied && c.follows(m.req) {
+		c.answerHere(ctx, m.from, m.req)
+	}
+}
+
+// files answers lookups of single files, from the catalog or from a view.
+type files struct {
+	cat interface {
+		Applied() uint64
+		Cluster() *messages.ClusterRow
+		Version(tenant, path string, id uint64) *messages.FileRow
+		Newest(tenant, path string) *messages.FileRow
+		Manifest(id, first uint64, most int) []*messages.Extent
+		Volume(id uint64) (*messages.VolumeRow, bool)
+		Worker(node string) (*messages.WorkerRow, bool)
+	}
+}
+
+// answer answers a Stat or a ReadManifest.
+func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
+	if m := item.GetStat(); m != nil {
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m)}}
+	}
+	return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Manifest{Manifest: c.manifest(item.GetManifest())}}
+}
+
+func (c files) stat(m *messages.Stat) *messages.StatReply {
+	reply := &messages.StatReply{Header: messages.ReplyHeader(m.Header), Applied: c.cat.Applied()}
+	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	if row == nil || row.DeleteMarker {
+		reply.Error = messages.FromError(c.missing(m, row))
+		return reply
+	}
+	reply.Row = row
+	if row.Manifest == 0 || c.lost(row.Extents) || m.WithVolumes {
+		// A reader needs to know who holds the extents it is given.
+		extents := row.Extents
+		if row.Manifest != 0 {
+			extents = c.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
+		}
+		reply.Volumes = c.volumesOf(extents)
+		reply.Away = c.away(reply.Volumes)
+	}
+	cluster := c.cat.Cluster()
+	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
+	if m.TierOf != "" {
+		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
+		reply.ClusterVersion = cluster.GetClusterVersion()
+	}
+	reply.ReplicationFactor = cluster.GetReplicationFactor()
+	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier),
+		int(cluster.GetReplicationFactor())))
+	return reply
+}
+
+// missing returns the error of a Stat that found nothing, or a delete marker.
+func (c files) missing(m *messages.Stat, marker *messages.FileRow) error {
+	err := model.Errorf(model.CodeNotFound, "stat", "there is no file %s", m.Path)
+	switch {
+	case m.VersionId == 0:
+		marker = c.cat.Newest(m.Tenant, m.Path)
+	case marker == nil:
+		err = model.Errorf(model.CodeNotFound, "stat", "%s has no such version; it may have expired", m.Path)
+	default:
+		err = model.Errorf(model.CodeNotFound, "stat",
+			"this version of %s is a delete marker and has no content", m.Path)
+	}
+	if marker != nil {
+		return err.With(model.DetailDeleteMarker, rules.MarkerName(marker))
+	}
+	return err
+}
+
+// lost reports whether any extent is known to be gone, so that the reader gets an explanation instead of a short file.
+func (c files) lost(extents []*messages.Extent) bool {
+	for _, e := range extents {
+		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && rules.ExtentState(v, e) != rules.ExtentOK {
+			return true
+		}
+	}
+	return false
+}
+
+// volumesOf returns the rows of the volumes that hold extents, each once.
+func (c files) volumesOf(extents []*messages.Extent) []*messages.VolumeRow {
+	var rows []*messages.VolumeRow
+	seen := make(map[uint64]bool, 4)
+	for _, e := range extents {
+		if seen[e.Volume] {
+			continue
+		}
+		seen[e.Volume] = true
+		if v, ok := c.cat.Volume(e.Volume); ok {
+			rows = append(rows, v)
+		}
+	}
+	return rows
+}
+
+// away returns the members of the volumes that are down or have left. Readers need not wait for them.
+func (c files) away(rows []*messages.VolumeRow) (nodes []string) {
+	for _, row := range rows {
+		for _, m := range row.Members {
+			if w, ok := c.cat.Worker(m.Node); ok && w.State >= messages.WorkerState_UNREACHABLE &&
+				!slices.Contains(nodes, m.Node) {
+				nodes = append(nodes, m.Node)
+			}
+		}
+	}
+	return nodes
+}
+
+func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
+	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
+	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	if row == nil || row.Version != m.Version || row.Manifest == 0 {
+		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
+			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read",
+			m.Version, m.Path))
+		return reply
+	}
+	reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
+	reply.Volumes = c.volumesOf(reply.Extents)
+	reply.Away = c.away(reply.Volumes)
+	return reply
+}
