@@ -103,12 +103,12 @@ func (r *s3Run) smallRows(ctx context.Context, w io.Writer, variant string, rest
 	}
 	const other = `"1-1"` // matches no file
 	_, err = r.row(ctx, w, "get 4 KiB"+variant,
-		small(rest, other, get(files, puts[0].stored, 16)), small(s3, other, get(objects, puts[1].stored, 16)))
+		small(rest, other, get(files, puts[0], 16)), small(s3, other, get(objects, puts[1], 16)))
 	return err
 }
 
-// row measures one workload and prints its row. It returns the last turns of REST and of S3.
-func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop) (last [2]measurement, err error) {
+// row measures one workload and prints its row. It returns the files that REST and S3 have stored.
+func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop) (stored [2][]uint64, err error) {
 	var rates, cpus [2][]float64
 	for round := range r.rounds {
 		for _, side := range []int{round % 2, 1 - round%2} {
@@ -119,20 +119,20 @@ func (r *s3Run) row(ctx context.Context, w io.Writer, name string, rest, s3 loop
 			}
 			m, err := l.runProfiled(ctx, r.server.pprof, profile)
 			if err := errors.Join(err, ctx.Err()); err != nil {
-				return last, err
+				return stored, err
 			}
 			if m.Failed() > 0 || m.Operations == 0 {
-				return last, fmt.Errorf("%s: %d operations, errors %s", title, m.Operations, m.failureList())
+				return stored, fmt.Errorf("%s: %d operations, errors %s", title, m.Operations, m.failureList())
 			}
 			rate, _ := m.throughput()
-			last[side], rates[side] = m, append(rates[side], rate)
+			stored[side], rates[side] = append(stored[side], m.stored...), append(rates[side], rate)
 			cpus[side] = append(cpus[side], float64(m.ServerCPU.Microseconds())/float64(m.Operations))
 		}
 	}
 	_, err = fmt.Fprintf(w, "| %s | %.1f | %.1f | %s | %.1f | %.1f | %s |\n", name,
 		median(rates[0]), median(rates[1]), quotient(rates[0], rates[1]),
 		median(cpus[0]), median(cpus[1]), quotient(cpus[1], cpus[0]))
-	return last, err
+	return stored, err
 }
 
 // quotient formats the median of a : b over all rounds, with its interval.

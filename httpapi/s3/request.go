@@ -121,8 +121,8 @@ func (r *request) parseTarget() (err error) {
 		var pair string
 		pair, query, _ = strings.Cut(query, "&")
 		name, value, _ := strings.Cut(pair, "=")
-		name, badName := unescape(name, url.QueryUnescape)
-		value, badValue := unescape(value, url.QueryUnescape)
+		name, badName := unescape(name, queryUnescape)
+		value, badValue := unescape(value, queryUnescape)
 		if badName != nil || badValue != nil {
 			return errInvalidURI
 		}
@@ -149,6 +149,18 @@ func unescape(text string, decode func(string) (string, error)) (string, error) 
 		return text, nil
 	}
 	return decode(text)
+}
+
+// queryUnescape is url.QueryUnescape, with a shortcut for the credential that each presigned URL has.
+func queryUnescape(text string) (string, error) {
+	out := make([]byte, 0, 128)
+	for part := range strings.SplitSeq(text, "%2F") {
+		if strings.IndexByte(part, '%') >= 0 || strings.IndexByte(part, '+') >= 0 {
+			return url.QueryUnescape(text)
+		}
+		out = append(append(out, part...), '/')
+	}
+	return string(out[:len(out)-1]), nil
 }
 
 // hostBucket returns the bucket that a host names, or "".

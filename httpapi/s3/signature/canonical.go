@@ -17,6 +17,17 @@ type dialect struct {
 
 var dialects = [...]dialect{{}, {rawPath: true}, {rawPath: true, rawQuery: true}, {unsignedPayload: true}}
 
+// dialectsFor returns the dialects, the likeliest first. Most clients send their query in canonical form, and the raw
+// form costs less.
+func dialectsFor(query []Param) [len(dialects)]dialect {
+	for i := 1; i < len(query); i++ {
+		if query[i].Name < query[i-1].Name && query[i].Name != signatureParam {
+			return dialects
+		}
+	}
+	return [...]dialect{dialects[2], dialects[0], dialects[1], dialects[3]}
+}
+
 // canonicalize sets s.text to the canonical request and s.toSign to the string to sign.
 func (s *scratch) canonicalize(r *Request, c *claim, d dialect) {
 	s.text = appendStrings(s.text[:0], r.Method, "\n")
@@ -28,7 +39,12 @@ func (s *scratch) canonicalize(r *Request, c *claim, d dialect) {
 	s.text = append(s.text, '\n')
 	if d.rawQuery {
 		_, query, _ := bytes.Cut(r.Header.RequestURI(), []byte("?"))
-		s.text = append(s.text, bytes.TrimSuffix(query, []byte("&"+signatureParam+"="+c.signature))...)
+		const name = "&" + signatureParam + "="
+		at := len(query) - len(name) - len(c.signature)
+		if at >= 0 && string(query[at:at+len(name)]) == name && string(query[at+len(name):]) == c.signature {
+			query = query[:at]
+		}
+		s.text = append(s.text, query...)
 	} else {
 		s.appendQuery(r.Query, c.presigned)
 	}

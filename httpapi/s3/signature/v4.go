@@ -202,7 +202,7 @@ func (v *Verifier) verifyV4(r *Request, s *scratch, c *claim, now time.Time) (*S
 		return nil, err
 	}
 	key := v.keys.get(secret, c.scope)
-	for _, d := range dialects {
+	for _, d := range dialectsFor(r.Query) {
 		if s.canonicalize(r, c, d); key.signs(s.toSign, c.signature) {
 			v.keys.add(key)
 			return &Signed{
