@@ -23,10 +23,10 @@ const (
 	diskBytes          = 4 << 40
 	volumeStart        = volume.DataStart // where an empty volume ends
 	reportPage         = 2000             // as a real worker
-	copyBytesPerSecond = 100 << 20        // that one worker receives
+	copyBytesPerSecond = 100 << 20        // that one worker receives or verifies
 )
 
-// worker is a stub of a worker. It has no actors and stores no data; two endpoints answer the master's messages.
+// worker is a stub of a worker. It has no actors and stores no data; three endpoints answer the master's messages.
 type worker struct {
 	swarm     *swarm
 	node      *sim.Node
@@ -66,6 +66,7 @@ func (s *swarm) add() *worker {
 	registry := w.host().System().ProcessRegistry
 	registry.Add(endpoint(w.member), messages.MemberPath)
 	registry.Add(endpoint(w.orders), messages.WorkerPath)
+	registry.Add(endpoint(w.gateway), messages.GatewayPath)
 	return w
 }
 
@@ -108,6 +109,8 @@ var (
 	settleVolumeName  = nameOf(&messages.SettleVolume{})
 	masterReadyName   = nameOf(&messages.MasterReady{})
 	dropCopyName      = nameOf(&messages.DropCopy{})
+	verifyCopyName    = nameOf(&messages.VerifyCopy{})
+	listPinsName      = nameOf(&messages.ListPins{})
 )
 
 // send is a message of this worker, from one of its addresses.
@@ -162,6 +165,15 @@ func (w *worker) member(sender *actor.PID, e *messages.Envelope) {
 		req := decode(e, &messages.AreYouThere{})
 		w.send(messages.MemberPath, sender, &messages.IAmHere{
 			Header: messages.ReplyHeader(req.Header), Node: string(w.node.ID()), Incarnation: 1, Boot: w.raftID,
+		})
+	}
+}
+
+// gateway handles the messages for a node's gateway actor. It has no readers, and so no pins.
+func (w *worker) gateway(sender *actor.PID, e *messages.Envelope) {
+	if !w.dead && e.GetType() == listPinsName {
+		w.send(messages.GatewayPath, sender, &messages.ListPinsReply{
+			Header: messages.ReplyHeader(decode(e, &messages.ListPins{}).Header), Node: string(w.node.ID()),
 		})
 	}
 }
@@ -244,6 +256,13 @@ func (w *worker) orders(sender *actor.PID, e *messages.Envelope) {
 		})
 	case settleVolumeName:
 		w.settle(sender, decode(e, &messages.SettleVolume{}))
+	case verifyCopyName:
+		m := decode(e, &messages.VerifyCopy{})
+		w.useDisk(m.Volume, m.SealedEnd, func() {
+			w.send(messages.WorkerPath, sender, &messages.VerifyCopyReply{
+				Header: messages.ReplyHeader(m.Header), Volume: m.Volume, ReplicaGen: m.ReplicaGen, Node: node,
+			})
+		})
 	case dropCopyName:
 		m := decode(e, &messages.DropCopy{})
 		delete(w.copies, m.Volume)
@@ -276,10 +295,9 @@ func (w *worker) volumes(req *messages.ReportVolumes) *messages.ReportVolumesRep
 	return r
 }
 
-// settle completes a copy. The copies of jobs share copyBytesPerSecond, one after the other.
+// settle completes a copy. Only the copy of a job takes time.
 func (w *worker) settle(sender *actor.PID, m *messages.SettleVolume) {
 	done := func() {
-		delete(w.copying, m.Volume)
 		w.keep(&messages.VolumeReport{
 			Volume: m.Volume, Tier: m.Tier, Generation: m.Generation, ReplicaGen: m.ReplicaGen, End: m.SealedEnd,
 			Watermark: m.SealedEnd, Fenced: true, Sealed: true,
@@ -293,14 +311,26 @@ func (w *worker) settle(sender *actor.PID, m *messages.SettleVolume) {
 			ReplicaGen: m.ReplicaGen, Node: string(w.node.ID()), End: m.SealedEnd, Digest: digest,
 		})
 	}
-	switch now := w.swarm.world.Elapsed(); {
-	case m.Job == 0 || w.copies[m.Volume] != nil:
+	if m.Job == 0 || w.copies[m.Volume] != nil {
 		done()
-	case !w.copying[m.Volume]:
-		w.copying[m.Volume] = true
-		w.busyUntil = max(w.busyUntil, now) + time.Duration(m.SealedEnd)*time.Second/copyBytesPerSecond
-		w.host().StartTimer(w.busyUntil-now, done)
+	} else {
+		w.useDisk(m.Volume, m.SealedEnd, done)
 	}
+}
+
+// useDisk calls done when a copy has been written or read. Copies share copyBytesPerSecond, one after the other. A
+// repeated order for the same volume is ignored.
+func (w *worker) useDisk(volume, bytes uint64, done func()) {
+	if w.copying[volume] {
+		return
+	}
+	w.copying[volume] = true
+	now := w.swarm.world.Elapsed()
+	w.busyUntil = max(w.busyUntil, now) + time.Duration(bytes)*time.Second/copyBytesPerSecond
+	w.host().StartTimer(w.busyUntil-now, func() {
+		delete(w.copying, volume)
+		done()
+	})
 }
 
 func (w *worker) keep(copy *messages.VolumeReport) {
