@@ -62,7 +62,7 @@ func (c *Context) SendBulk(to *actor.PID, msg proto.Message) { c.bulk(to, nil, m
 func (c *Context) RequestBulk(to *actor.PID, msg proto.Message) { c.bulk(to, c.Self(), msg) }
 
 // Encode encodes a request for another node, so that its buffers may be reused. Any actor of this node can pass the
-// result to RequestBulk, any number of times, without another copy.
+// result to Request or RequestBulk, any number of times, without another copy.
 func (c *Context) Encode(msg proto.Message) (*messages.Envelope, error) {
 	c.trace(c.Self(), msg, true)
 	return SealBulk(c.shell.host, msg)

@@ -25,38 +25,42 @@ const MaxBulkBytes = 32 << 20
 // leave the node.
 func Seal(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxMessageBytes) }
 
-// SealBulk is Seal for the bulk lane. For a result of Context.Encode it returns a new Envelope with the same payload.
-func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
-	if e, ok := msg.(*messages.Envelope); ok {
-		return &messages.Envelope{
-			Type: e.Type, Payload: e.Payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation(),
-		}, nil
-	}
-	return seal(rt, msg, MaxBulkBytes)
-}
+// SealBulk is Seal for the bulk lane.
+func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxBulkBytes) }
 
+const opSeal = "send to another node"
+
+// seal returns a new Envelope. For a result of Context.Encode it shares the payload.
 func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
-	const op = "send to another node"
-	m, ok := msg.(proto.Message)
-	if !ok {
-		return nil, model.Errorf(model.CodeInvalidArgument, op,
-			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
-	}
-	name := m.ProtoReflect().Descriptor().FullName()
-	if !allowedInEnvelope(name) {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s is not a message between nodes", name)
-	}
-	payload, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	name, payload, err := encode(msg)
 	if err != nil {
-		return nil, model.Errorf(model.CodeInvalidArgument, op, "%s cannot be encoded: %w", name, err)
+		return nil, err
 	}
 	if len(payload) > limit {
-		return nil, model.Errorf(model.CodeTooLarge, op,
+		return nil, model.Errorf(model.CodeTooLarge, opSeal,
 			"%s has %d bytes; at most %d travel between nodes, send less at a time", name, len(payload), limit)
 	}
 	return &messages.Envelope{
 		Type: string(name), Payload: payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation(),
 	}, nil
+}
+
+func encode(msg any) (name protoreflect.FullName, payload []byte, err error) {
+	if e, ok := msg.(*messages.Envelope); ok && allowedInEnvelope(protoreflect.FullName(e.GetType())) {
+		return protoreflect.FullName(e.Type), e.Payload, nil
+	}
+	m, ok := msg.(proto.Message)
+	if !ok {
+		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal,
+			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
+	}
+	if name = m.ProtoReflect().Descriptor().FullName(); !allowedInEnvelope(name) {
+		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s is not a message between nodes", name)
+	}
+	if payload, err = (proto.MarshalOptions{Deterministic: true}).Marshal(m); err != nil {
+		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s cannot be encoded: %w", name, err)
+	}
+	return name, payload, nil
 }
 
 // Refuse counts and logs a message that Seal refused.

@@ -29,6 +29,16 @@ func TestSeal_NamesTheMessageAndItsOrigin(t *testing.T) {
 	assert.EqualValues(t, 3, e.Incarnation)
 }
 
+func TestSeal_SharesThePayloadOfAnEncodedMessage(t *testing.T) {
+	encoded, err := SealBulk(origin{}, &messages.Stat{Path: "/a"})
+	require.NoError(t, err)
+	e, err := Seal(origin{}, encoded)
+	require.NoError(t, err)
+	assert.NotSame(t, encoded, e, "the transport writes the receiver into each envelope")
+	assert.Equal(t, encoded.Type, e.Type)
+	assert.Same(t, &encoded.Payload[0], &e.Payload[0])
+}
+
 func TestSeal_RefusesWhatMustNotTravel(t *testing.T) {
 	for _, c := range []struct {
 		name string
@@ -39,6 +49,11 @@ func TestSeal_RefusesWhatMustNotTravel(t *testing.T) {
 		{"nothing", nil, model.CodeInvalidArgument},
 		{"protoactor's own", &actor.PoisonPill{}, model.CodeInvalidArgument},
 		{"an envelope", &messages.Envelope{}, model.CodeInvalidArgument},
+		{"an encoded local message", &messages.Envelope{Type: "tiercel.v1.Propose"}, model.CodeInvalidArgument},
+		{
+			"encoded and too large",
+			&messages.Envelope{Type: "tiercel.v1.Stat", Payload: make([]byte, MaxMessageBytes+1)}, model.CodeTooLarge,
+		},
 		{"a frame of the bulk lane", &messages.BulkFrame{}, model.CodeInvalidArgument},
 		{"of another package", wrapperspb.Bytes(nil), model.CodeInvalidArgument},
 		{"what only the own log says", &messages.ApplyEntries{}, model.CodeInvalidArgument},

@@ -68,15 +68,17 @@ func (p *planner) sealSpare(plan *tierPlan) {
 		if o.usable == nil {
 			continue
 		}
+		if spare <= 0 || !writes[lead] || !slices.Contains(plan.leaders, lead) {
+			writes[lead] = true
+			continue
+		}
 		rest := slices.DeleteFunc(slices.Clone(plan.stay), func(other *open) bool { return other == o })
 		needed := len(shared(plan.stay)) == 0 && len(shared(rest)) > 0 // only o avoids the worker that the rest share
-		if spare > 0 && writes[lead] && slices.Contains(plan.leaders, lead) && !needed {
+		if !needed {
 			p.seal(o.usable, CauseSpare)
 			plan.stay = rest
 			spare--
-			continue
 		}
-		writes[lead] = true
 	}
 }
 

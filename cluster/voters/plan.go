@@ -70,8 +70,11 @@ func Plan(in Input) *Change {
 	}
 	size := max(Size(len(hosts), in.Failover), len(in.Voters))
 	need := size - len(stay)
-	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
 	_, _, shared := byHost(in.Self, byID, in.Voters, nil) // lost voters included
+	if size > 1 && need == 0 && len(shared) == 0 {
+		return grow(in, stay, nil, nil, 0) // no candidate is needed, so the workers are not ranked
+	}
+	candidates, crowded, doubled := byHost(in.Self, byID, stay, fit(in, byID))
 	wiped := slices.ContainsFunc(left, func(id uint64) bool { return byID[id].Node == "" })
 	if size == 1 && len(candidates) == 0 {
 		candidates = crowded // a second disk still protects the log

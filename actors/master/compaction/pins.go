@@ -28,6 +28,8 @@ const (
 // readers is what the compactor knows of the pins of readers.
 type readers struct {
 	first   map[uint64]uint64 // number of the first request that named an emptied volume
+	news    uint64            // number of the newest request that named an emptied volume for the first time
+	awaited int               // nodes that have not answered that request or a later one, and are not silent
 	askedAt time.Time
 	nodes   map[string]*pinsOf
 }
@@ -44,7 +46,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 	r, now := &c.readers, ctx.Now()
 	c.next++
 	req := &messages.ListPins{Header: &messages.Header{Request: c.next}}
-	first, news := make(map[uint64]uint64), false
+	first := make(map[uint64]uint64)
 	for _, row := range rows {
 		// The volumes that backups hold are named, too, so that the status shows all that holds them.
 		if row.State == messages.VolumeState_OPEN || row.LiveBytes > 0 || len(req.Volumes) == maxAsked {
@@ -53,17 +55,17 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 		req.Volumes = append(req.Volumes, row.Id)
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
-				first[row.Id], news = c.next, true
+				first[row.Id], r.news = c.next, c.next
 			}
 			req.Short = req.Short ||
 				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) })
 		}
 	}
-	due := news || now.Sub(r.askedAt) >= pinsEvery
+	due := r.news == c.next || now.Sub(r.askedAt) >= pinsEvery
 	if due {
 		r.askedAt = now
 	}
-	r.first = first
+	r.first, r.awaited = first, 0
 	for i, node := range c.nodes {
 		n := r.nodes[node]
 		switch {
@@ -75,6 +77,9 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 			r.nodes[node] = n
 		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
 			n.pins = nil
+		}
+		if r.awaits(n, now) {
+			r.awaited++
 		}
 		if due && (len(req.Volumes) > 0 || !n.waiting.IsZero()) { // a silent node is asked until it is back
 			if n.waiting.IsZero() {
@@ -89,10 +94,22 @@ func (n *pinsOf) silent(now time.Time) bool {
 	return !n.waiting.IsZero() && now.Sub(n.waiting) >= pinsTimeout
 }
 
+func (r *readers) awaits(n *pinsOf, now time.Time) bool { return n.request < r.news && !n.silent(now) }
+
+// onPins stores an answer. dropUnpinned visits all nodes, so it runs only after the last awaited answer, or if a pin
+// may have ended. It also runs after each read of the rows.
 func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
-	n := c.readers.nodes[m.Node]
-	if request := m.Header.GetRequest(); n != nil && request > n.request && request <= c.next {
-		*n = pinsOf{request: request, pins: m.Pins}
+	r, request := &c.readers, m.Header.GetRequest()
+	n := r.nodes[m.Node]
+	if n == nil || request <= n.request || request > c.next {
+		return
+	}
+	awaited, hadPins := r.awaits(n, ctx.Now()) && request >= r.news, len(n.pins) > 0
+	*n = pinsOf{request: request, pins: m.Pins}
+	if awaited {
+		r.awaited--
+	}
+	if hadPins || awaited && r.awaited == 0 {
 		c.dropUnpinned(ctx)
 	}
 }

@@ -110,9 +110,14 @@ func (c *Coordinator) announce(ctx *runtime.Context) {
 		own = c.announcement(ctx, c.announced[0], math.MaxInt) // other members fetch missing changes from this one
 	}
 	ctx.Request(ctx.Runtime().Local(messages.MemberPath), own)
+	encoded, err := ctx.Encode(m) // once for all nodes
+	if err != nil {
+		ctx.Log().Error("the master's announcement cannot be sent", "error", err)
+		return
+	}
 	for _, p := range c.roster.All() {
 		if p.Node != m.Node {
-			ctx.Request(ctx.Runtime().Peer(model.NodeID(p.Node), messages.MemberPath), m)
+			ctx.Request(ctx.Runtime().Peer(model.NodeID(p.Node), messages.MemberPath), encoded)
 		}
 	}
 }

@@ -158,7 +158,7 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 	ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
 	for _, open := range c.usable {
 		for i := range open {
-			if slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {
+			if open[i].Outstanding != 0 && slices.Contains(c.grants[open[i].Volume].replicas, m.Node) {
 				c.Space[m.Node].Granted += uint64(open[i].Outstanding)
 				open[i].Outstanding = 0
 			}

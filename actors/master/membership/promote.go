@@ -30,6 +30,9 @@ func (ms *Membership) onDescribeMaster(ctx *runtime.Context, m *messages.Describ
 
 func (ms *Membership) answerDescribes(ctx *runtime.Context) {
 	asked := ms.describes
+	if len(asked) == 0 {
+		return
+	}
 	ms.describes = nil
 	ranked := election.Rank(ms.workers)
 	ranked = ranked[:min(len(ranked), maxRanked)]

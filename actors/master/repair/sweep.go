@@ -148,10 +148,11 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 			}
 		}
 	}
+	maps.DeleteFunc(s.before, func(id uint64, _ *messages.VolumeMember) bool { return s.reports[id] != nil })
 	for _, id := range slices.Sorted(maps.Keys(s.before)) {
 		row := r.rows[id]
 		if m := row.MemberOn(node); m != nil && m.Verified && m.ReplicaGen == s.before[id].ReplicaGen &&
-			s.reports[id] == nil && row.State != messages.VolumeState_OPEN {
+			row.State != messages.VolumeState_OPEN {
 			r.markDamaged(ctx, row, m, "its file is gone")
 		}
 	}
