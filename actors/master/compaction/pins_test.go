@@ -85,3 +85,11 @@ func TestPins_AnAnswerFromBeforeAVolumeWasEmptiedDoesNotCount(t *testing.T) {
 	r.World.Run(pinsTimeout / 2)
 	assert.False(t, r.dropped())
 }
+
+func TestPins_TheLastAnswerDropsAVolumeBeforeTheNextRound(t *testing.T) {
+	r := newReadersRig(t)
+	r.compact(0)
+	assert.True(t, r.World.RunUntil(func() bool { return r.first != 0 }, time.Minute))
+	r.World.Run(compactBusy / 2)
+	assert.True(t, r.dropped())
+}
