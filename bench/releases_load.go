@@ -54,7 +54,7 @@ func (b *releaseBench) loaders(s *server) ([]*loader, error) {
 	}, err
 }
 
-// loading publishes a model, and has each loader download it once in each round.
+// loading publishes a model, and has each loader download it in each round.
 func (b *releaseBench) loading(ctx context.Context, s *server) error {
 	c, shardBytes := newConn(s.http, time.Hour), int64(b.size)/int64(b.shards)
 	defer c.close()
@@ -70,13 +70,17 @@ func (b *releaseBench) loading(ctx context.Context, s *server) error {
 	}
 	for turn := range b.rounds * len(loaders) {
 		l := loaders[(turn+turn/len(loaders))%len(loaders)] // each round starts with another one
-		if err := inDirectory(s.dir, func(dir string) error {
-			if err := l.load(ctx, dir); err != nil {
-				return err
+		// The cost of filling the page cache depends on what has freed it, so each turn starts with a warm-up.
+		warmUp := loader{commands: l.commands}
+		for _, run := range []*loader{&warmUp, l} {
+			if err := inDirectory(s.dir, func(dir string) error {
+				if err := run.load(ctx, dir); err != nil || run != l {
+					return err
+				}
+				return verifyShards(filepath.Join(dir, localDir), b.shards, shardBytes)
+			}); err != nil {
+				return fmt.Errorf("%s: %w", l.name, err)
 			}
-			return verifyShards(filepath.Join(dir, localDir), b.shards, shardBytes)
-		}); err != nil {
-			return fmt.Errorf("%s: %w", l.name, err)
 		}
 	}
 	fmt.Fprintf(b.out, "\n| load %s in %d files | median s | slowest s | MB/s | of curl | client peak MiB |\n"+

@@ -13,7 +13,7 @@ from .errors import Corrupt, InvalidArgument, OutcomeUnknown, PreconditionFailed
 from .types import FileInfo
 
 # Small pieces stay in the processor's cache. Without the package crc32c, they make downloads wait for the GIL.
-PIECE = 512 << 10 if native else 4 << 20
+PIECE = 256 << 10 if native else 4 << 20
 
 
 def content(
