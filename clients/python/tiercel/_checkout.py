@@ -17,7 +17,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path, PurePath
-from typing import Any, BinaryIO, Dict, Iterator, List
+from typing import Any, BinaryIO, Dict, Iterator, List, Optional
 
 from . import _download
 from ._calls import Calls
@@ -28,7 +28,7 @@ from .types import Release
 STATE = ".tiercel"
 
 
-def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
+def checkout(calls: Calls, release: Release, local: str, threads: Optional[int]) -> None:
     sizes, root = _list(calls, release), Path(local)
     parts, record = root / STATE / "parts", root / STATE / "files"
     with _locked(root / STATE), _locked_against_cli(root):
@@ -45,7 +45,7 @@ def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
             )
         parts.mkdir(exist_ok=True)
         fetch = _Fetch(calls, release, root, parts, written)
-        fetched = fetch.all(sizes, threads)
+        fetched = fetch.all(sizes, _default_threads(release) if threads is None else threads)
         _save(record, {**written, **dict.fromkeys(fetched, "")})
         for name in others & written.keys() | fetched.keys():
             _remove(root, name)
@@ -54,6 +54,12 @@ def checkout(calls: Calls, release: Release, local: str, threads: int) -> None:
             part.replace(root / name)
         _save(record, fetch.ids)
         shutil.rmtree(parts)
+
+
+def _default_threads(release: Release) -> int:
+    """Small files wait for round trips. Large ones keep a core busy each, and further threads only displace them."""
+    large = release.size_bytes >= release.files * (64 << 20)
+    return min(8, max(2, os.cpu_count() or 8)) if large else 8
 
 
 def _list(calls: Calls, release: Release) -> Dict[str, int]:

@@ -144,18 +144,30 @@ class Releases:
             self._give_up("/releases/leases", directory=held.directory, id=held.id, lease=granted["lease"])
 
     def download_release(
-        self, directory: str, local: Union[str, "os.PathLike[str]"], release: str = "latest", *, threads: int = 8
+        self,
+        directory: str,
+        local: Union[str, "os.PathLike[str]"],
+        release: str = "latest",
+        *,
+        threads: Optional[int] = None,
     ) -> Release:
         """Makes a local directory equal to one release, whatever is published or deleted meanwhile.
 
         Only files that differ are transferred, and all checksums are compared. The directory changes only after all
         files have arrived, and never holds files of two releases. Raises Conflict if it has other visible files than
         those of this release and of an earlier download.
+
+        `threads` files are fetched at a time. The default is 8, or one for each core (2 to 8) if the files are large.
         """
-        with self.lease(directory, release) as held:
+        with contextlib.ExitStack() as lease:
+            held = lease.enter_context(self.lease(directory, release))
             if held.directory != directory.rstrip("/") + "/":
                 raise NotFound(f"{directory} has no release {release}; did you mean {held.directory}?")
             _checkout.checkout(self._calls, held, os.fspath(local), threads)
+            # A server on the same disk confirms the end of the lease only after the downloaded files were flushed.
+            ending = threading.Thread(target=lease.pop_all().close, name="tiercel-lease", daemon=True)
+        ending.start()
+        ending.join(0.05)
         return held
 
     def _give_up(self, route: str, **query: str) -> None:
