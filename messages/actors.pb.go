@@ -2431,7 +2431,8 @@ type ListedFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	Row           *FileRow               `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
-	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"` // among VERSIONS: the path has no newer version or delete marker
+	Newest        bool                   `protobuf:"varint,3,opt,name=newest,proto3" json:"newest,omitempty"`         // among VERSIONS: the path has no newer version or delete marker
+	Unreadable    bool                   `protobuf:"varint,4,opt,name=unreadable,proto3" json:"unreadable,omitempty"` // only for the system's tenant: content is lost, or all its copies are damaged
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2483,6 +2484,13 @@ func (x *ListedFile) GetRow() *FileRow {
 func (x *ListedFile) GetNewest() bool {
 	if x != nil {
 		return x.Newest
+	}
+	return false
+}
+
+func (x *ListedFile) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
 	}
 	return false
 }
@@ -16758,12 +16766,15 @@ const file_messages_actors_proto_rawDesc = "" +
 	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
 	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
 	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
-	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\"_\n" +
+	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\"\x7f\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12\x16\n" +
-	"\x06newest\x18\x03 \x01(\bR\x06newest\"\xa7\x01\n" +
+	"\x06newest\x18\x03 \x01(\bR\x06newest\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x04 \x01(\bR\n" +
+	"unreadable\"\xa7\x01\n" +
 	"\bReadLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x03ref\x18\x02 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12+\n" +

@@ -156,30 +156,47 @@ func load[Name any](
 	return b, nil
 }
 
-// replay applies the journal until a segment is missing or cannot be read. Nothing after such a gap may be applied.
+// replay applies the journal until no readable segment has the next entry. Nothing after such a gap may be applied.
 func (s *sources) replay(b *base) error {
-	segments, _ := archive.Follow(s.sorted(), b.generation(), b.cat.Applied())
-	for _, item := range segments {
+	items := s.sorted()
+	segments, _ := archive.Follow(items, b.generation(), b.cat.Applied())
+	for len(segments) > 0 {
+		item := segments[0]
 		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
-		if err != nil {
-			s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
-				item.From, item.To, text(err))
-			return nil
+		if err != nil { // the segments that it was merged from may still exist
+			items = slices.DeleteFunc(items, func(other archive.Item) bool { return other == item })
+			if segments, _ = archive.Follow(items, b.generation(), b.cat.Applied()); len(segments) == 0 {
+				s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
+					item.From, item.To, text(err))
+			}
+			continue
 		}
-		for _, e := range segment.Entries {
-			if e.Index <= b.cat.Applied() {
-				continue
-			}
-			if e.Index != b.cat.Applied()+1 {
-				s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), e.Index)
-				return nil
-			}
-			if err := b.apply(e); err != nil {
-				return err
-			}
+		segments = segments[1:]
+		if gap, err := b.applyAll(segment.Entries); err != nil {
+			return err
+		} else if gap != 0 {
+			s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), gap)
+			return nil
 		}
 	}
 	return nil
+}
+
+// applyAll applies the new entries in one batch. If an entry is missing, it stops and returns the index after the gap.
+func (b *base) applyAll(entries []*messages.LogEntry) (gap uint64, err error) {
+	b.cat.Begin()
+	for _, e := range entries {
+		if e.Index > b.cat.Applied()+1 {
+			gap = e.Index
+		} else if e.Index > b.cat.Applied() {
+			err = b.apply(e)
+		}
+		if gap != 0 || err != nil {
+			break
+		}
+	}
+	b.cat.End()
+	return gap, err
 }
 
 func (s *sources) segment(item archive.Item, cluster string) (*messages.JournalSegment, error) {

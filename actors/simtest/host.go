@@ -92,6 +92,8 @@ func (h *host) boot(rt runtime.Runtime) error {
 	return err
 }
 
+const rareCheckpointAfter = 48
+
 func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt := actors.DefaultOptions()
 	opt.SnapshotEveryBytes = 4 << 10 // many snapshots and truncations in a short run
@@ -135,6 +137,10 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 		opt.Knows = 1
 	}
 	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20 // disks of three sizes
+	if h.story.params.LargeCatalog {
+		opt.SnapshotEveryBytes, opt.CheckpointAfter = actors.DefaultOptions().SnapshotEveryBytes, rareCheckpointAfter
+		opt.CapacityBytes *= 8
+	}
 	// the disks of a run are never that full by themselves
 	opt.Settings.FullUsedShare, opt.Settings.ReadOnlyUsedShare = 1, 1
 	if h.story.limited {

@@ -27,6 +27,8 @@ type Params struct {
 	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
 	ArchiveEvery time.Duration
+	// LargeCatalog gives larger disks, the real distance between snapshots, and rareCheckpointAfter journal segments.
+	LargeCatalog bool
 	Clients      int
 	Operations   int // of each client
 	Horizon      time.Duration

@@ -3,8 +3,8 @@
 // parts; a journal segment is a run of log entries. Both are files of the system's own tenant. Their paths describe
 // them, so a scan of the volumes finds them without a catalog.
 //
-// It owns the names (names.go), when to write and what to retire (plan.go), which log
-// entries are worth writing (visible.go), and which checkpoint and segments a recovery
+// It owns the names (names.go), when to write and what to retire (plan.go), which segments to merge (merge.go),
+// which log entries are worth writing (visible.go), and which checkpoint and segments a recovery
 // builds on (choose.go). It refuses to continue one generation's journal with
 // another's: after a take-over the same log index may mean something else.
 //

@@ -12,7 +12,7 @@ const (
 	MinCheckpointBytes = 16 << 20
 	// MaxSegments is the number of journal segments that triggers a checkpoint. A recovery must read them all.
 	MaxSegments = 512
-	// A large checkpoint allows one segment for each bytesPerSegment, so that a trickle of changes rewrites it rarely.
+	// A large checkpoint allows one segment for each bytesPerSegment. Merges keep segments at about that size.
 	bytesPerSegment = 256 << 10
 	// KeepCheckpoints is the number of complete checkpoints to keep, with the journal since the oldest. If the newest
 	// is damaged, a recovery uses the one before.
@@ -29,6 +29,10 @@ type Input struct {
 	Segments int
 	// Gone is a log index up to which the log is known to have been truncated; 0: none.
 	Gone uint64
+	// MergeAfter is a log index up to which segments cannot be merged.
+	MergeAfter uint64
+	// Unreadable are the items whose content is lost or damaged.
+	Unreadable []Item
 }
 
 // Output is the state of the archive and the work that is due.
@@ -40,6 +44,8 @@ type Output struct {
 	Journaled uint64
 	// Checkpoint says that another one is due.
 	Checkpoint bool
+	// Merge are consecutive segments that one segment should replace.
+	Merge []Item
 	// Retire are files that no recovery needs any more, the oldest first.
 	Retire []Item
 }
@@ -67,30 +73,33 @@ func complete(items []Item) (points []Item) {
 	return points
 }
 
+// sortedSegments returns the journal segments in the order of the log. A segment precedes those that it includes.
+func sortedSegments(items []Item) []Item {
+	segments := slices.DeleteFunc(slices.Clone(items), func(i Item) bool { return i.Kind != Journal })
+	slices.SortFunc(segments, func(a, b Item) int {
+		return cmp.Or(cmp.Compare(a.Generation, b.Generation), cmp.Compare(a.From, b.From), cmp.Compare(b.To, a.To))
+	})
+	return segments
+}
+
 // Follow returns the segments of a generation that continue a log index without a gap, and the last index they cover.
 func Follow(items []Item, generation, from uint64) (segments []Item, to uint64) {
-	for _, i := range items {
-		if i.Kind == Journal && i.Generation == generation && i.To > from {
-			segments = append(segments, i)
-		}
-	}
-	slices.SortFunc(segments, func(a, b Item) int {
-		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
-	})
 	to = from
-	needed := segments[:0]
-	for _, s := range segments {
+	for _, s := range sortedSegments(items) {
+		if s.Generation != generation {
+			continue
+		}
 		if s.From > to+1 {
 			break
 		}
 		if s.To > to {
-			needed, to = append(needed, s), s.To
+			segments, to = append(segments, s), s.To
 		}
 	}
-	return needed, to
+	return segments, to
 }
 
-// Plan decides whether a checkpoint is due and which files can be deleted.
+// Plan decides whether a checkpoint or a merge is due, and which files can be deleted.
 func Plan(in Input) Output {
 	points := complete(in.Items)
 	out := Output{Retire: retire(in, points)}
@@ -119,17 +128,23 @@ func Plan(in Input) Output {
 		bytes += s.Bytes
 	}
 	most := cmp.Or(in.Segments, max(MaxSegments, int(out.Bytes/bytesPerSegment)))
-	out.Checkpoint = in.Under == 0 &&
-		(to < in.Gone || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
+	needed := func(i Item) bool { return i.whole() == points[0] || neededBy(points[:1], i) }
+	broken := to < in.Gone || slices.ContainsFunc(in.Unreadable, needed)
+	out.Checkpoint = in.Under == 0 && (broken || len(segments) >= most || bytes >= max(MinCheckpointBytes, out.Bytes))
+	// A journal that has outgrown its checkpoint is not merged: it has paid for the next one.
+	if in.Under == 0 && !out.Checkpoint && bytes < out.Bytes {
+		out.Merge = merge(segments, in.MergeAfter)
+	}
 	return out
 }
 
-// retire returns the files that belong neither to the kept checkpoints nor to their journal.
+// retire returns the files that belong neither to the kept checkpoints nor to their journal, and the
+// segments that a merge has replaced.
 func retire(in Input, points []Item) (out []Item) {
 	if len(points) == 0 {
 		return nil // without a complete checkpoint, a recovery may need any file
 	}
-	kept := points[:min(len(points), KeepCheckpoints)]
+	kept, replaced := points[:min(len(points), KeepCheckpoints)], merged(in.Items)
 	for _, i := range in.Items {
 		switch {
 		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):
@@ -137,7 +152,7 @@ func retire(in Input, points []Item) (out []Item) {
 		case i.Kind == Checkpoint && compareCheckpoints(i, kept[0]) > 0 && in.Under != 0:
 			// Newer than the newest complete one, and not being written by this node. It is left for the next pass,
 			// when no write is in progress.
-		case i.Kind == Journal && neededBy(kept, i):
+		case i.Kind == Journal && neededBy(kept, i) && !replaced[i]:
 		default:
 			out = append(out, i)
 		}

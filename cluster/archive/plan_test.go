@@ -57,7 +57,7 @@ func TestPath_IsReadBackAndNothingElseIs(t *testing.T) {
 }
 
 func TestPlan_SaysWhatIsDue(t *testing.T) {
-	whole := checkpoint(1, 100, 2, 0, 1)
+	whole, short := checkpoint(1, 100, 2, 0, 1), []Item{journal(1, 101, 120)}
 	for _, c := range []struct {
 		name string
 		in   Input
@@ -82,6 +82,13 @@ func TestPlan_SaysWhatIsDue(t *testing.T) {
 				Items: together(whole,
 					[]Item{{Kind: Journal, Generation: 1, From: 101, To: 102, Bytes: MinCheckpointBytes}}),
 			}, Output{Newest: 100, Bytes: 200, Journaled: 102, Checkpoint: true}},
+		{"a part is unreadable", Input{Items: whole, Unreadable: whole[1:]},
+			Output{Newest: 100, Bytes: 200, Journaled: 100, Checkpoint: true}},
+		{"a segment is unreadable", Input{Items: together(whole, short), Unreadable: short},
+			Output{Newest: 100, Bytes: 200, Journaled: 120, Checkpoint: true}},
+		{"and a newer checkpoint replaces both",
+			Input{Items: together(whole, short, checkpoint(1, 120, 1, 0)), Unreadable: together(whole, short)},
+			Output{Newest: 120, Bytes: 100, Journaled: 120}},
 		{"the log is gone", Input{Items: whole, Gone: 101},
 			Output{Newest: 100, Bytes: 200, Journaled: 100, Checkpoint: true}},
 		{"the older checkpoint's journal ends before the newer one",
@@ -103,7 +110,7 @@ func TestPlan_SaysWhatIsDue(t *testing.T) {
 	assert.Empty(t, raised.Retire, "it is all there is")
 }
 
-func TestPlan_ATrickleOfChangesRewritesALargeCheckpointRarely(t *testing.T) {
+func TestPlan_LimitsTheSegmentsAlsoIfNoneIsMerged(t *testing.T) {
 	items := []Item{{Kind: Checkpoint, Generation: 1, Index: 100, Of: 1, Bytes: 1 << 30}}
 	for n := range uint64(4095) {
 		items = append(items, journal(1, 101+n, 101+n))

@@ -27,6 +27,7 @@ func (c *Catalog) List(
 		prefix:    prefix,
 		delimiter: delimiter,
 		room:      limit,
+		own:       tenant == model.SystemTenant,
 	}
 	from, more := prefix, true
 	if after >= prefix && after != "" {
@@ -45,6 +46,7 @@ type lister struct {
 	prefix    string
 	delimiter string
 	room      int
+	own       bool // it lists the archive, which replaces its unreadable files
 
 	files    []*messages.ListedFile
 	prefixes []string
@@ -99,7 +101,7 @@ func (l *lister) walk(from string) (again string, more bool) {
 		if !l.c.decode(key, value, row) {
 			return false
 		}
-		l.files = append(l.files, &messages.ListedFile{Path: path, Row: row})
+		l.files = append(l.files, &messages.ListedFile{Path: path, Row: row, Unreadable: l.own && l.c.unreadable(row)})
 		return true
 	})
 	return again, more

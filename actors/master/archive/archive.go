@@ -21,7 +21,7 @@ type Config struct {
 	ClusterID        string
 	// Every is the pause between two pieces of the commit journal; 0: backups only, no archive.
 	Every time.Duration
-	// CheckpointAfter is the number of journal pieces between two checkpoints; 0 means the default.
+	// CheckpointAfter is the number of journal segments that causes a checkpoint; 0 means the default.
 	CheckpointAfter int
 }
 
@@ -33,8 +33,12 @@ type Archive struct {
 	clusterID string
 	items     map[string]rules.Item // by path, as the rows have them
 	listed    bool
+	// unreadable are the items whose content was lost or damaged at the newest listing.
+	unreadable []rules.Item
+	mergeAfter uint64 // segments up to this log index cannot be merged
+	merges     int
 
-	task    *task          // lists the archive or extends the journal; nil: neither is running
+	task    *task          // lists the archive, or extends or merges the journal; nil: none is running
 	check   *checkpointing // runs concurrently with task; nil: none
 	applied uint64         // index of the log at the newest read
 	gone    uint64         // the log is known to have been truncated up to here
@@ -161,7 +165,7 @@ func (a *Archive) tasks() (out []*task) {
 	if a.task != nil {
 		out = append(out, a.task)
 	}
-	if a.check != nil {
+	if a.check != nil && !a.check.paused {
 		out = append(out, &a.check.task)
 	}
 	return out
@@ -200,7 +204,7 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 	if t == a.task {
 		a.task, a.failure = nil, t.what+": "+why
 	} else {
-		a.check, a.checkFailure = nil, t.what+": "+why
+		a.check, a.checkFailure = a.check.pause(), t.what+": "+why
 	}
 }
 
@@ -208,7 +212,10 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 func (a *Archive) list(ctx *runtime.Context, after string) {
 	a.task = &task{what: "list the archive"}
 	if after == "" {
-		clear(a.items)
+		a.unreadable = nil
+		if !a.listed {
+			clear(a.items)
+		}
 	}
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 		Header: await(a, ctx, a.task, a.onListed),
@@ -237,6 +244,9 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 		if item, ok := rules.Parse(f.Path); ok {
 			item.Bytes = f.Row.GetSizeBytes()
 			a.items[f.Path] = item
+			if f.Unreadable {
+				a.unreadable = append(a.unreadable, item)
+			}
 			a.written = max(a.written, f.Row.GetModifiedUnixMs())
 		}
 	}
@@ -256,7 +266,7 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 func (a *Archive) plan() rules.Output {
 	in := rules.Input{
 		Generation: a.cfg.Generation, Items: make([]rules.Item, 0, len(a.items)), Gone: a.gone,
-		Segments: a.cfg.CheckpointAfter,
+		Segments: a.cfg.CheckpointAfter, MergeAfter: a.mergeAfter, Unreadable: a.unreadable,
 	}
 	for _, path := range slices.Sorted(maps.Keys(a.items)) {
 		in.Items = append(in.Items, a.items[path])
@@ -267,12 +277,14 @@ func (a *Archive) plan() rules.Output {
 	return rules.Plan(in)
 }
 
-// next deletes obsolete files, starts a checkpoint if one is due, and starts the next piece of the journal.
+// next deletes obsolete files, starts or resumes a checkpoint, and starts the next piece of the journal.
 func (a *Archive) next(ctx *runtime.Context) {
 	plan := a.plan()
 	a.retire(ctx, plan.Retire)
 	switch {
-	case a.check != nil || !a.listed:
+	case !a.listed:
+	case a.check != nil:
+		a.resumeCheckpoint(ctx)
 	case plan.Checkpoint:
 		a.beginCheckpoint(ctx)
 	default:

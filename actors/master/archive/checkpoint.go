@@ -14,6 +14,31 @@ type checkpointing struct {
 	total  uint64
 	part   uint32
 	body   []byte // of the part that is being read
+
+	paused   bool // after a failure, until the next round
+	failures int  // of the current part
+}
+
+// maxPartFailures is how often a part may fail before its checkpoint is given up, and the other parts are deleted.
+const maxPartFailures = 8
+
+// pause returns the state from which a failed checkpoint continues, or nil if it must start over. A part fails whenever
+// its volume is sealed, which happens many times during a large checkpoint.
+func (c *checkpointing) pause() *checkpointing {
+	if c.index == 0 || c.failures+1 >= maxPartFailures {
+		return nil
+	}
+	return &checkpointing{
+		task: task{what: c.what}, index: c.index, part: c.part, offset: uint64(c.part) * rules.PartBytes,
+		paused: true, failures: c.failures + 1,
+	}
+}
+
+func (a *Archive) resumeCheckpoint(ctx *runtime.Context) {
+	if c := a.check; c.paused {
+		c.paused = false
+		a.nextPiece(ctx, c)
+	}
 }
 
 // beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
@@ -55,6 +80,7 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 	c := a.check
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
 		a.fail(ctx, &c.task, "snapshot "+m.Error.GetMessage())
+		a.check = nil // the next one takes a new snapshot
 		return
 	}
 	c.total, c.offset = m.TotalBytes, c.offset+uint64(len(m.Data))
@@ -73,7 +99,7 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
-	c.part++
+	c.part, c.failures = c.part+1, 0
 	if c.part < item.Of {
 		a.nextPiece(ctx, c)
 		return

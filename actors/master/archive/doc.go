@@ -8,5 +8,5 @@
 //
 // Invariant: an entry is reported as archived only after every member of its volume has fsynced it.
 //
-// Read first: archive.go, then checkpoint.go and journal.go.
+// Read first: archive.go, then checkpoint.go, journal.go and merge.go.
 package archive

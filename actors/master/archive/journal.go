@@ -22,11 +22,13 @@ const (
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 	a.task = &task{what: "read the log"}
 	from, at := journaled+1, ctx.Now()
-	header := await(a, ctx, a.task, func(ctx *runtime.Context, m *messages.ReadLogReply) {
-		a.onLogRead(ctx, m, from, at)
-	})
+	a.readLog(ctx, from, func(ctx *runtime.Context, m *messages.ReadLogReply) { a.onLogRead(ctx, m, from, at) })
+}
+
+// readLog requests entries for one segment.
+func (a *Archive) readLog(ctx *runtime.Context, from uint64, then func(*runtime.Context, *messages.ReadLogReply)) {
 	ctx.Request(ctx.Runtime().Local(messages.LogPath),
-		&messages.ReadLog{Header: header, From: from, Bytes: segmentBytes})
+		&messages.ReadLog{Header: await(a, ctx, a.task, then), From: from, Bytes: segmentBytes})
 }
 
 // onLogRead writes the entries as a journal segment, if they are worth archiving. at is the time of the request.
@@ -47,7 +49,7 @@ func (a *Archive) onLogRead(ctx *runtime.Context, m *messages.ReadLogReply, from
 	}
 	whole := from+uint64(len(entries)) > m.Applied
 	if a.worth(entries) {
-		a.writeSegment(ctx, entries, whole, at)
+		a.extendJournal(ctx, entries, whole, at)
 	} else if whole {
 		a.covered(ctx, m.Applied, at)
 	}
@@ -65,8 +67,22 @@ func (a *Archive) worth(entries []*messages.LogEntry) bool {
 	return bytes >= worthBytes
 }
 
-func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntry, whole bool, at time.Time) {
+func (a *Archive) extendJournal(ctx *runtime.Context, entries []*messages.LogEntry, whole bool, at time.Time) {
 	a.task = &task{what: "write the journal"}
+	to := entries[len(entries)-1].Index
+	a.writeSegment(ctx, entries, func(ctx *runtime.Context) {
+		if whole {
+			a.covered(ctx, to, at)
+			a.mergeJournal(ctx)
+			return
+		}
+		a.covered(ctx, to, a.coverAt)
+		a.next(ctx) // there is more
+	})
+}
+
+// writeSegment writes entries as the last step of the running task, and calls then if it succeeds.
+func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntry, then func(*runtime.Context)) {
 	segment := &messages.JournalSegment{
 		ClusterId: a.clusterID, Generation: a.cfg.Generation,
 		From: entries[0].Index, To: entries[len(entries)-1].Index, Entries: entries,
@@ -79,11 +95,6 @@ func (a *Archive) writeSegment(ctx *runtime.Context, entries []*messages.LogEntr
 	item := rules.Item{Kind: rules.Journal, Generation: segment.Generation, From: segment.From, To: segment.To}
 	a.writeFile(ctx, a.task, item, snapshot.PackArchive(raw), func(ctx *runtime.Context) {
 		a.task = nil
-		if whole {
-			a.covered(ctx, segment.To, at)
-			return
-		}
-		a.covered(ctx, segment.To, a.coverAt)
-		a.next(ctx) // there is more
+		then(ctx)
 	})
 }
