@@ -6,13 +6,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"tiercel/internal/procs"
 )
 
 // The index is on a separate disk here, so that it meets each fault before the log does.
@@ -22,11 +19,6 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 		require.NoError(t, os.RemoveAll(filepath.Join(d.dir, "index")))
 		require.NoError(t, os.Symlink(to.at, filepath.Join(d.dir, "index")))
 	}
-	says := func(text string) {
-		t.Helper()
-		require.True(t, procs.Until(procs.Timeout, func() bool { return strings.Contains(d.s.logs.String(), text) }),
-			"%s", d.s.logs)
-	}
 	d.fill(30)
 	d.must(http.MethodGet, "/cluster/backup", nil)
 	d.killUnderLoad()
@@ -34,14 +26,14 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	small := mounted(t, disks, 1, "-t", "tmpfs", "-o", "size=128k", "tmpfs")
 	moveIndex(small)
 	d.launch()
-	says("the index waits for room on its disk")
+	d.says("the index waits for room on its disk")
 	require.NoError(t, d.s.cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, d.s.cmd.Wait(), "a build that waits prevents a clean stop: %s", d.s.logs)
 	require.NotContains(t, d.s.logs.String(), "ERROR")
 	d.launch()
-	says("the index waits for room on its disk")
+	d.says("the index waits for room on its disk")
 	command(t, "mount", "-o", "remount,size=256m", small.at)
-	says("ready http=")
+	d.says("ready http=")
 	d.s.kill()
 
 	failing := ext4(t, disks, 2)
@@ -50,10 +42,32 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	d.fill(1)
 	failing.ask(ext4Shutdown, noLogFlush)
 	go d.s.do(http.DefaultClient, http.MethodGet, "/cluster/backup", nil) //nolint:errcheck // it only causes a flush
-	says("index/ cannot be read or written")
+	d.says("index/ cannot be read or written")
 	require.Error(t, d.s.cmd.Wait())
 	command(t, "umount", failing.at)
 	command(t, "mount", "-o", "loop", filepath.Join(disks, "disk-2"), failing.at)
 	d.restart()
+	d.s.kill()
+}
+
+// The disk drops all that was not synced, as in a power loss. The index is behind the log, and has flushed before.
+func TestDisk_OneThatLosesPowerKeepsTheIndexAndEveryFile(t *testing.T) {
+	disks := t.TempDir()
+	data := ext4(t, disks, 1)
+	d := &indexDrill{t: t, dir: data.at}
+	d.restart()
+	first := d.inIndex("*")
+	d.must(http.MethodGet, "/cluster/backup", nil) // takes a snapshot, which waits for a flush
+	for range 2 {
+		d.fill(6)
+		require.NoError(t, d.s.cmd.Process.Signal(syscall.SIGSTOP)) // it must not see the disk fail
+		data.ask(ext4Shutdown, noLogFlush)
+		d.s.kill()
+		command(t, "umount", data.at)
+		command(t, "mount", "-o", "loop", filepath.Join(disks, "disk-1"), data.at)
+		d.restart()
+		require.NotContains(t, d.s.logs.String(), "the index cannot be used")
+		require.Equal(t, first, d.inIndex("*"))
+	}
 	d.s.kill()
 }

@@ -72,16 +72,26 @@ func (d *indexDrill) fill(batches int) {
 }
 
 // killUnderLoad kills the node while files are being overwritten and deleted.
-func (d *indexDrill) killUnderLoad() {
+func (d *indexDrill) killUnderLoad() { d.underLoad(d.s.kill) }
+
+// underLoad calls end while files are being overwritten and deleted. The node must not survive it.
+func (d *indexDrill) underLoad(end func()) {
 	var wg sync.WaitGroup
 	var acked atomic.Int64
 	for _, w := range d.writers {
 		wg.Go(func() { w.run(d.t, d.s, &acked) })
 	}
-	progress := procs.Until(procs.Timeout, func() bool { return acked.Load() >= 20 })
-	d.s.kill()
-	wg.Wait()
-	require.True(d.t, progress, "%s", d.s.logs)
+	defer wg.Wait()
+	defer d.s.kill()
+	require.True(d.t, procs.Until(procs.Timeout, func() bool { return acked.Load() >= 20 }), "%s", d.s.logs)
+	end()
+}
+
+// says waits until the node has logged a text.
+func (d *indexDrill) says(text string) {
+	d.t.Helper()
+	require.True(d.t, procs.Until(procs.Timeout, func() bool { return strings.Contains(d.s.logs.String(), text) }),
+		"%s", d.s.logs)
 }
 
 // restart starts the node, and checks all that it has acknowledged.
