@@ -95,6 +95,9 @@ func (b *releaseBench) loading(ctx context.Context, s *server) error {
 
 // load runs the commands in dir, and records their time and memory.
 func (l *loader) load(ctx context.Context, dir string) error {
+	if err := exec.CommandContext(ctx, "sync").Run(); err != nil { // the previous load may still keep the disk busy
+		return err
+	}
 	var running sync.WaitGroup
 	peaks, errs, began := make([]int64, len(l.commands)), make([]error, len(l.commands)), time.Now()
 	for i, command := range l.commands {
