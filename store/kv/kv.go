@@ -34,7 +34,7 @@ type Index interface {
 // that has a batch open. Its reads fail as described at Try, also after it or its index was closed.
 type View interface {
 	Reader
-	// Close frees the view. It may be called repeatedly.
+	// Close frees the view. It may be called repeatedly, and waits only for the reads in progress.
 	Close()
 }
 

@@ -42,6 +42,14 @@ func (g *gaps) end(key string) (to string, inGap bool) {
 	return key, false
 }
 
+// next returns the start of the first gap after key, or "" if there is none or if key is in a gap.
+func (g *gaps) next(key string) string {
+	if i := g.after(key); i < len(g.sorted) && g.sorted[i].from > key {
+		return g.sorted[i].from
+	}
+	return ""
+}
+
 // add records that there is no row in a range.
 func (g *gaps) add(from, to string) {
 	if from >= to {

@@ -130,9 +130,10 @@ func (x *index) lookup(key string) (value string, found bool) {
 	return "", false
 }
 
+// readRow uses the table's cursor, unless a gap follows there: a seek for a missing row could cross it again.
 func (x *index) readRow(key string) (value string, found bool) {
 	table := x.table(key)
-	if x.cursors[table] == nil {
+	if x.cursors[table] == nil || strings.HasPrefix(x.gaps.next(key), x.opt.Tables[table]) {
 		return x.read(x.reader(), x.encode(key))
 	}
 	x.ascend(table, key, func(next, stored string) bool {

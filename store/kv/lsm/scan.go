@@ -65,8 +65,15 @@ func (x *index) iterator(table int) (it *pebble.Iterator) {
 		it.ResetStats()
 		return it
 	}
-	it, err := reader.NewIter(&rowBounds)
-	x.check(err)
+	return x.newIter(reader, &rowBounds)
+}
+
+// newIter opens an iterator, which the caller must close.
+func (x *index) newIter(from pebble.Reader, bounds *pebble.IterOptions) *pebble.Iterator {
+	it, err := from.NewIter(bounds)
+	if err != nil { // check(nil) can fail too, and would leak the iterator
+		x.check(err)
+	}
 	return it
 }
 

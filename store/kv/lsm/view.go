@@ -21,6 +21,10 @@ type view struct {
 type views struct {
 	mu   sync.Mutex
 	open map[*view]bool
+	// unused are the snapshots of closed views. One goroutine frees them, because Pebble waits there for a write to its
+	// manifest, which may wait for a full disk. Meanwhile throttle limits the batches, and with them this list.
+	unused  []*pebble.Snapshot
+	freeing sync.WaitGroup
 }
 
 // Snapshot implements kv.Index.
@@ -39,6 +43,29 @@ func (all *views) close() {
 	all.mu.Unlock()
 	for _, v := range open {
 		v.Close()
+	}
+	all.freeing.Wait()
+}
+
+// retire takes the snapshot of a view that is being closed.
+func (all *views) retire(v *view) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	delete(all.open, v)
+	if all.unused = append(all.unused, v.snapshot); len(all.unused) == 1 {
+		all.freeing.Go(all.free)
+	}
+}
+
+func (all *views) free() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for len(all.unused) > 0 {
+		snapshot := all.unused[0]
+		all.mu.Unlock()
+		_ = snapshot.Close() // never fails
+		all.mu.Lock()
+		all.unused = all.unused[1:]
 	}
 }
 
@@ -65,8 +92,7 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	if to != "" {
 		bounds.UpperBound = []byte(rowSpace + max(from, to))
 	}
-	it, err := v.reader().NewIter(&bounds)
-	v.x.check(err)
+	it := v.x.newIter(v.reader(), &bounds)
 	defer it.Close() // its error is that of Error
 	for found := it.First(); found && fn(v.x.pairAt(it)); {
 		found = it.Next()
@@ -78,12 +104,8 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 func (v *view) Close() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.snapshot == nil {
-		return
+	if v.snapshot != nil {
+		v.x.views.retire(v)
+		v.snapshot = nil
 	}
-	_ = v.snapshot.Close() // never fails
-	v.snapshot = nil
-	v.x.views.mu.Lock()
-	defer v.x.views.mu.Unlock()
-	delete(v.x.views.open, v)
 }
