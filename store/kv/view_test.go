@@ -2,6 +2,7 @@ package kv_test
 
 import (
 	"fmt"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -54,6 +55,7 @@ func TestView_HasItsStateOrFailsWhileTheIndexIsWrittenAndClosed(t *testing.T) {
 			for range 2 {
 				readers.Go(func() {
 					for readRound(t, v, round) {
+						runtime.Gosched()
 					}
 				})
 			}
