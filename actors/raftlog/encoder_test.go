@@ -1,4 +1,4 @@
-package messagetest
+package raftlog
 
 import (
 	"testing"
@@ -7,13 +7,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
+	"tiercel/messages/messagetest"
 )
 
 // The encoder copies fields by name, so this fails if a new one is left out.
 func TestCommandEncoder_KeepsEveryField(t *testing.T) {
 	want, put := &messages.Command{}, &messages.PutFile{}
-	Fill(want.ProtoReflect(), "text", 7, 0)
-	Fill(put.ProtoReflect(), "text", 7, 3)
+	messagetest.Fill(want.ProtoReflect(), "text", 7, 0)
+	messagetest.Fill(put.ProtoReflect(), "text", 7, 3)
 	want.Kind, put.File.Meta["other"] = &messages.Command_PutFile{PutFile: put}, "value"
 	for _, m := range []proto.Message{want, put, put.File} {
 		m.ProtoReflect().SetUnknown([]byte("\xf8\x7f\x01"))
