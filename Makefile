@@ -158,10 +158,10 @@ sim-cluster:
 	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
 
-# Crashes of single actors.
+# Crashes of single actors, and crashes during merges of the journal.
 sim-actors:
-	TIERCEL_ACTOR_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'Test(Link)?ActorSeeds' ./actors/simtest
+	TIERCEL_ACTOR_SEEDS=$(ACTOR_SEEDS) TIERCEL_MERGE_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
+		go test -count=1 -timeout 120m -run 'Test(Actor|LinkActor|Merge)Seeds' ./actors/simtest
 
 # Two clusters with a link between them.
 sim-links:

@@ -56,7 +56,7 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 		consider("the log of "+d.name, d.fromLog(s.scratch), nil)
 	}
 	for _, c := range archive.Candidates(s.sorted()) {
-		if best.before(c.Generation, c.Reaches) {
+		if best.before(c.Generation, c.Reaches) && s.interrupted() == nil {
 			b, err := s.fromCheckpoint(c.Item)
 			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
 		}
@@ -82,7 +82,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 		}
 		offset += uint64(len(body))
 	}
-	b, err := load(op, s.scratch, snapshot.LoadPieces, fs, c.Index)
+	b, err := load(op, s.scratch, interruptible(s, snapshot.LoadPieces), fs, c.Index)
 	if err == nil && b.generation() != c.Generation {
 		return nil, model.Errorf(model.CodeCorrupt, op, "it is of generation %d, not %d", b.generation(), c.Generation)
 	}
@@ -90,7 +90,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 }
 
 func (s *sources) fromBackup(file Dir) (*base, error) {
-	b, err := load(s.op, s.scratch, snapshot.LoadFile, file.FS, file.Name)
+	b, err := load(s.op, s.scratch, interruptible(s, snapshot.LoadFile), file.FS, file.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -136,11 +136,18 @@ func newestSnapshot(op string, scratch *lsm.Scratch, fs vfs.FS) (b *base, err er
 	return nil, cmp.Or[error](err, model.Errorf(model.CodeCorrupt, op, "there is no snapshot"))
 }
 
-// load reads a snapshot with one of the functions of package snapshot, and verifies the hash of its state.
-func load[Name any](
-	op string, scratch *lsm.Scratch, read func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error),
-	fs vfs.FS, name Name,
-) (*base, error) {
+// loader is one of the functions of package snapshot that read a snapshot.
+type loader[Name any] = func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error)
+
+// interruptible returns a loader that fails when the recovery is interrupted.
+func interruptible[Name any](s *sources, read loader[Name]) loader[Name] {
+	return func(fs vfs.FS, name Name, fn func([]kv.Pair) error) (snapshot.Meta, error) {
+		return read(fs, name, func(pairs []kv.Pair) error { return cmp.Or(fn(pairs), s.interrupted()) })
+	}
+}
+
+// load reads a snapshot, and verifies the hash of its state.
+func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.FS, name Name) (*base, error) {
 	b := &base{op: op, ix: scratch.NewIndex()}
 	meta, err := read(fs, name, func(pairs []kv.Pair) error {
 		b.ix.Load(pairs)
@@ -160,14 +167,19 @@ func load[Name any](
 func (s *sources) replay(b *base) error {
 	items := s.sorted()
 	segments, _ := archive.Follow(items, b.generation(), b.cat.Applied())
+	var damaged archive.Item // the unreadable segment that reaches furthest
+	var damage error
 	for len(segments) > 0 {
+		if err := s.interrupted(); err != nil {
+			return err
+		}
 		item := segments[0]
 		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
 		if err != nil { // the segments that it was merged from may still exist
 			items = slices.DeleteFunc(items, func(other archive.Item) bool { return other == item })
-			if segments, _ = archive.Follow(items, b.generation(), b.cat.Applied()); len(segments) == 0 {
-				s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
-					item.From, item.To, text(err))
+			segments, _ = archive.Follow(items, b.generation(), b.cat.Applied())
+			if item.To > damaged.To {
+				damaged, damage = item, err
 			}
 			continue
 		}
@@ -178,6 +190,10 @@ func (s *sources) replay(b *base) error {
 			s.report.note("the journal ends at %d: entry %d follows", b.cat.Applied(), gap)
 			return nil
 		}
+	}
+	if damaged.To > b.cat.Applied() {
+		s.report.note("the journal ends at %d: the segment from %d to %d cannot be read: %s", b.cat.Applied(),
+			damaged.From, damaged.To, text(damage))
 	}
 	return nil
 }

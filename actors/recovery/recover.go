@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -38,11 +39,13 @@ type Options struct {
 	DiscardLog bool
 	// RaiseVersion recovers even if that raises a cluster version that upgrade.hold keeps.
 	RaiseVersion bool
-	Random       io.Reader
-	Now          time.Time
-	Apply        bool // false: only report what would be done
-	worker       bool // called by AsWorker
-	restore      bool // called by Restore
+	// Stop interrupts the recovery when it is closed, unless the catalog is already rebuilt. It may be nil.
+	Stop    <-chan struct{}
+	Random  io.Reader
+	Now     time.Time
+	Apply   bool // false: only report what would be done
+	worker  bool // called by AsWorker
+	restore bool // called by Restore
 }
 
 // Report says what was found and done.
@@ -108,7 +111,7 @@ func (s *sources) recover(opt Options) error {
 	}
 	report := &s.report
 	base, err := s.base(opt.Backup)
-	if err != nil {
+	if err = cmp.Or(s.interrupted(), err); err != nil { // after an interrupt, base may not be the best one
 		return err
 	}
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written

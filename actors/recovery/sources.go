@@ -38,11 +38,22 @@ type sources struct {
 	opened  []io.Closer
 	report  Report
 	scratch *lsm.Scratch
+	stop    <-chan struct{}
+}
+
+// interrupted returns an error if Options.Stop is closed.
+func (s *sources) interrupted() error {
+	select {
+	case <-s.stop:
+		return model.Errorf(model.CodeUnavailable, s.op, "it was interrupted; nothing was changed")
+	default:
+		return nil
+	}
 }
 
 // withSources opens the directories, calls do, and closes them. It returns a report if do has begun to describe them.
 func withSources(opt Options, do func(*sources) error) (*Report, error) {
-	s := &sources{op: op, items: make(map[archive.Item][]piece)}
+	s := &sources{op: op, items: make(map[archive.Item][]piece), stop: opt.Stop}
 	err := s.openAll(opt)
 	if err == nil {
 		err = lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {

@@ -20,10 +20,11 @@ type trickling struct {
 	*probe
 	want       map[string]string
 	checkpoint uint64
+	newest     uint64 // log index of the newest write
 }
 
 func newTrickling(t *testing.T, params Params) *trickling {
-	params.LargeCatalog, params.Still = true, true
+	params.LargeCatalog = true
 	p := &trickling{probe: newProbeOf(t, params), want: make(map[string]string)}
 	const files = 400
 	for n := range files {
@@ -40,12 +41,18 @@ func newTrickling(t *testing.T, params Params) *trickling {
 	return p
 }
 
+func (p *trickling) write() {
+	path := fmt.Sprintf("/models/%d", len(p.want))
+	p.want[path] = "value of " + path
+	put := p.put(path, p.want[path], nil)
+	require.Nil(p.t, put.Error)
+	p.newest = put.Row.Version
+}
+
 // change makes one journal segment for each of its writes.
 func (p *trickling) change(writes int) {
 	for range writes {
-		path := fmt.Sprintf("/models/%d", len(p.want))
-		p.want[path] = "value of " + path
-		require.Nil(p.t, p.put(path, p.want[path], nil).Error)
+		p.write()
 		p.story.world.Run(300 * time.Millisecond)
 	}
 }
@@ -58,16 +65,21 @@ func (p *trickling) changeUntil(most int, done func() bool, otherwise string) {
 	}
 }
 
-// segments returns the journal after the checkpoint.
-func (p *trickling) segments() []archive.Item {
-	var items []archive.Item
+// items returns the files of the archive.
+func (p *trickling) items() (items []archive.Item) {
 	files, _, _ := p.story.master().catalog.List(model.SystemTenant, "", "", "", 0)
 	for _, f := range files {
 		item, _ := archive.Parse(f.Path)
+		item.Bytes = f.Row.SizeBytes
 		items = append(items, item)
 	}
-	items, _ = archive.Follow(items, 1, p.checkpoint)
 	return items
+}
+
+// segments returns the journal after the checkpoint.
+func (p *trickling) segments() []archive.Item {
+	segments, _ := archive.Follow(p.items(), 1, p.checkpoint)
+	return segments
 }
 
 // mergedSegment writes until the journal is merged, and returns the result.
@@ -87,7 +99,7 @@ func (p *trickling) requireRecovered() {
 }
 
 func TestStory_ATrickleOfWritesCausesNeitherCheckpointNorSnapshot(t *testing.T) {
-	p := newTrickling(t, Params{Seed: 3000, Nodes: 3})
+	p := newTrickling(t, Params{Seed: 3000, Nodes: 3, Still: true})
 	snapshots := func() (all [][]uint64) {
 		for _, h := range p.story.hosts {
 			indexes, err := snapshot.List(h.node.FS())
@@ -118,7 +130,7 @@ func TestStory_ATrickleOfWritesCausesNeitherCheckpointNorSnapshot(t *testing.T) 
 }
 
 func TestStory_MergesContinueAfterBackupsHaveTruncatedTheLog(t *testing.T) {
-	p := newTrickling(t, Params{Seed: 3001, Nodes: 1})
+	p := newTrickling(t, Params{Seed: 3001, Nodes: 1, Still: true})
 	for range 2 {
 		p.change(6)
 		require.Nil(t, ask[*messages.PrepareBackupReply](p.probe, gatewayPath,
@@ -129,7 +141,7 @@ func TestStory_MergesContinueAfterBackupsHaveTruncatedTheLog(t *testing.T) {
 }
 
 func TestRecover_ADamagedMergeIsPassedOverForItsSegments(t *testing.T) {
-	p := newTrickling(t, Params{Seed: 3002, Nodes: 1})
+	p := newTrickling(t, Params{Seed: 3002, Nodes: 1, Still: true})
 	merged := p.mergedSegment()
 	p.journaled()
 	p.story.loseTheLog(t, false)
@@ -137,8 +149,25 @@ func TestRecover_ADamagedMergeIsPassedOverForItsSegments(t *testing.T) {
 	p.requireRecovered()
 }
 
+func TestRecover_AnInterruptChangesNothing(t *testing.T) {
+	p := newProbe(t, 3004)
+	want := p.mixed(2)
+	p.journaled()
+	p.story.loseTheLog(t, false)
+	opt, stop := p.story.recoverOptions(p.host, true), make(chan struct{})
+	close(stop)
+	opt.Stop = stop
+	_, err := recovery.Recover(opt)
+	require.ErrorContains(t, err, "interrupted")
+	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	require.NoError(t, err)
+	require.EqualValues(t, 2, report.Generation)
+	p.comeBack(p.host)
+	p.requireAll(want)
+}
+
 func TestStory_ADamagedCheckpointIsReplacedAlthoughLittleChanges(t *testing.T) {
-	p := newTrickling(t, Params{Seed: 3003, Nodes: 1})
+	p := newTrickling(t, Params{Seed: 3003, Nodes: 1, Still: true})
 	cat := p.story.master().catalog
 	row, _ := cat.Stat(model.SystemTenant,
 		archive.Item{Kind: archive.Checkpoint, Generation: 1, Index: p.checkpoint, Of: 1}.Path())

@@ -1,5 +1,7 @@
 package archive
 
+import "slices"
+
 // Limits of a merge, which replaces the newest journal segments with one. A trickle of changes writes many tiny
 // segments, and without merges their number would soon cause a checkpoint.
 const (
@@ -24,14 +26,14 @@ func merge(journal []Item, floor uint64) (run []Item) {
 	return run
 }
 
-// merged returns the segments of which another segment has all entries.
-func merged(items []Item) map[Item]bool {
+// merged returns the segments of which another, readable segment has all entries.
+func merged(items, unreadable []Item) map[Item]bool {
 	out := make(map[Item]bool)
 	var outer Item
 	for _, s := range sortedSegments(items) {
 		if s.Generation == outer.Generation && s.To <= outer.To {
 			out[s] = true
-		} else {
+		} else if !slices.Contains(unreadable, s) {
 			outer = s
 		}
 	}

@@ -50,6 +50,14 @@ func TestPlan_RetiresOnlySegmentsThatAnotherOneIncludes(t *testing.T) {
 	assert.Equal(t, kept[:2], segments)
 }
 
+func TestPlan_KeepsTheSegmentsOfAnUnreadableMerge(t *testing.T) {
+	damaged := []Item{journal(1, 101, 120)}
+	items := together(checkpoint(1, 100, 1, 0), damaged, []Item{journal(1, 101, 110), journal(1, 111, 120)})
+	plan := Plan(Input{Generation: 1, Items: items, Unreadable: damaged})
+	assert.Empty(t, plan.Retire, "the only readable copies of these entries are deleted")
+	assert.True(t, plan.Checkpoint)
+}
+
 func TestPlan_ATrickleWritesBytesInProportionToItsChanges(t *testing.T) {
 	const size = 8 << 20
 	for _, change := range []uint64{1 << 10, 20 << 10, 70 << 10} {

@@ -144,7 +144,7 @@ func retire(in Input, points []Item) (out []Item) {
 	if len(points) == 0 {
 		return nil // without a complete checkpoint, a recovery may need any file
 	}
-	kept, replaced := points[:min(len(points), KeepCheckpoints)], merged(in.Items)
+	kept, replaced := points[:min(len(points), KeepCheckpoints)], merged(in.Items, in.Unreadable)
 	for _, i := range in.Items {
 		switch {
 		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):

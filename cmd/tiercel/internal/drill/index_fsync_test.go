@@ -61,15 +61,19 @@ func TestIndex_AFailedFsyncStopsTheNodeAndLosesNothing(t *testing.T) {
 			d.must(http.MethodGet, "/cluster/backup", nil) // takes a snapshot, which waits for a flush
 			d.fill(1)
 			failed := d.inIndex("*")[0]
-			if err := d.failSyncs(paths(d)); err != nil {
-				t.Logf("NOT RUN: it needs strace (Debian: strace), and the right to trace a process: %v", err)
-				return
-			}
-			d.underLoad(func() {
+			var untraced error
+			d.underLoad(func() { // any flush stops the node, so the load must begin before the fault
+				if untraced = d.failSyncs(paths(d)); untraced != nil {
+					return
+				}
 				go d.s.do(http.DefaultClient, http.MethodGet, "/cluster/backup", nil) //nolint:errcheck // it flushes
 				d.says("index/ cannot be read or written")
 				require.EqualError(t, d.s.cmd.Wait(), "exit status 1", "%s", d.s.logs)
 			})
+			if untraced != nil {
+				t.Logf("NOT RUN: it needs strace (Debian: strace), and the right to trace a process: %v", untraced)
+				return
+			}
 			require.Contains(t, d.s.logs.String(), "input/output error")
 			require.NotContains(t, d.s.logs.String(), "goroutine ")
 			require.NoDirExists(t, failed, "the next start would trust pages that the disk may have dropped")

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -114,8 +115,13 @@ func (d *twoSites) writeWhileNodesCrash() {
 		d.west.formed()
 	}
 	d.east.await("source", "in_sync")
-	tree, errs, _ := d.east.cli(d.east.as(d.east.admin, d.east.Nodes[0]), "actors")
-	assert.Regexp(d.t, `─ link .*\n.*└── dr `, tree, "the master supervises the link; %s", errs)
+	var tree, errs string
+	supervised := regexp.MustCompile(`─ link .*\n.*└── dr `)
+	found := procs.Until(procs.Timeout, func() bool { // the master may be changing
+		tree, errs, _ = d.east.cli(d.east.as(d.east.admin, d.east.Nodes[0]), "actors")
+		return supervised.MatchString(tree)
+	})
+	assert.True(d.t, found, "the master does not supervise the link: %s%s", tree, errs)
 }
 
 // parts waits until west has at least n parts of the large file, with the one at offset 0 among them.

@@ -156,7 +156,7 @@ func runRecovery(
 			return err
 		}
 	}
-	opt.Now = time.Now()
+	opt.Now, opt.Stop = time.Now(), c.Context().Done()
 	report, err := run(opt)
 	if report == nil {
 		return err

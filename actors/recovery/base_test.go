@@ -1,0 +1,70 @@
+package recovery
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/archive"
+	"tiercel/cluster/catalog"
+	"tiercel/cluster/upgrade"
+	"tiercel/messages"
+	"tiercel/store/kv"
+	"tiercel/store/snapshot"
+)
+
+// segment is a journal segment of entries without commands.
+type segment struct {
+	from, to uint64
+	damaged  bool
+}
+
+// replayed applies segments to a catalog at log index 1. It returns the index that it reaches, and the notes.
+func replayed(t *testing.T, segments []segment) (uint64, []string) {
+	b, s := &base{cat: catalog.New(kv.NewIndex())}, &sources{items: make(map[archive.Item][]piece)}
+	_, err := b.cat.Apply(1, &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{
+		ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
+	}}})
+	require.NoError(t, err)
+	for _, seg := range segments {
+		content := &messages.JournalSegment{ClusterId: "c", Generation: b.generation(), From: seg.from, To: seg.to}
+		for index := seg.from; index <= seg.to; index++ {
+			content.Entries = append(content.Entries, &messages.LogEntry{Index: index})
+		}
+		raw, err := messages.MarshalDeterministic(content)
+		require.NoError(t, err)
+		body := snapshot.PackArchive(raw)
+		if seg.damaged {
+			body = nil
+		}
+		item := archive.Item{Kind: archive.Journal, Generation: b.generation(), From: seg.from, To: seg.to}
+		s.items[item] = []piece{func() ([]byte, error) { return body, nil }}
+	}
+	require.NoError(t, s.replay(b))
+	return b.cat.Applied(), s.report.Notes
+}
+
+func TestReplay_ReportsADamagedSegmentUnlessOthersHaveItsEntries(t *testing.T) {
+	merge, later := segment{2, 9, true}, segment{10, 12, false}
+	for name, c := range map[string]struct {
+		segments []segment
+		reaches  uint64
+		note     string
+	}{
+		"all its parts are left": {[]segment{merge, {2, 5, false}, {6, 9, false}, later}, 12, ""},
+		"only a part is damaged": {[]segment{{2, 9, false}, {2, 5, true}, later}, 12, ""},
+		"no part is left":        {[]segment{merge, later}, 1, "ends at 1: the segment from 2 to 9 cannot"},
+		"only the first is left": {[]segment{merge, {2, 5, false}, later}, 5, "ends at 5: the segment from 2 to 9"},
+		"the next is damaged":    {[]segment{merge, {2, 8, false}, {9, 9, false}, {10, 12, true}}, 9, "from 10 to 12"},
+		"a part is damaged, too": {[]segment{merge, {2, 3, true}, {2, 2, false}, {3, 5, false}}, 5, "from 2 to 9"},
+	} {
+		reaches, notes := replayed(t, c.segments)
+		assert.Equal(t, c.reaches, reaches, name)
+		if c.note == "" {
+			assert.Empty(t, notes, name)
+		} else if assert.Len(t, notes, 1, "%s: the lost changes are not reported", name) {
+			assert.Contains(t, notes[0], c.note, name)
+		}
+	}
+}
