@@ -27,12 +27,11 @@ func (a *Archive) mergeJournal(ctx *runtime.Context) {
 // replaces.
 func (a *Archive) onRunRead(ctx *runtime.Context, m *messages.ReadLogReply, run []rules.Item) {
 	if err := m.Error.Err("read the log"); err != nil && model.CodeOf(err) != model.CodeNotFound {
-		a.fail(ctx, a.task, err.Error())
-		return
+		ctx.Log().Warn("a segment of the journal is not merged", "from", run[0].From, "error", err)
 	}
 	from, end := run[0].From, run[0].From+uint64(len(m.Entries))
 	if n := slices.IndexFunc(run, func(s rules.Item) bool { return s.To >= end }); n >= 0 {
-		run = run[:max(n, 1)] // the log was truncated, or the entries do not fit into one segment
+		run = run[:max(n, 1)] // the log is truncated or damaged, or the entries do not fit into one segment
 		a.mergeAfter = run[len(run)-1].To
 	}
 	if len(run) == 1 || m.Entries[0].Index != from {
