@@ -61,6 +61,9 @@ func TestIndex_AFailedFsyncStopsTheNodeAndLosesNothing(t *testing.T) {
 			d.must(http.MethodGet, "/cluster/backup", nil) // takes a snapshot, which waits for a flush
 			d.fill(1)
 			failed := d.inIndex("*")[0]
+			for _, w := range d.writers {
+				w.serverFails = true
+			}
 			var untraced error
 			d.underLoad(func() { // any flush stops the node, so the load must begin before the fault
 				if untraced = d.failSyncs(paths(d)); untraced != nil {

@@ -32,6 +32,13 @@ type writer struct {
 	client *http.Client
 	files  []*file
 	acked  int
+	// serverFails says that the server stops by itself, and answers with errors while it does.
+	serverFails bool
+}
+
+// unanswered reports whether the outcome of a request is unknown.
+func (w *writer) unanswered(status int, err error) bool {
+	return err != nil || w.serverFails && status >= http.StatusInternalServerError
 }
 
 func newWriter(n int, seed uint64) *writer {
@@ -42,14 +49,14 @@ func newWriter(n int, seed uint64) *writer {
 	return w
 }
 
-// run works until the first transport error: then one outcome is unknown.
+// run works until the outcome of a request is unknown.
 func (w *writer) run(t *testing.T, s *server, acked *atomic.Int64) {
 	for {
 		f := w.files[w.random.IntN(len(w.files))]
 		if w.random.IntN(5) == 0 {
 			f.pending = nil
 			status, _, err := s.do(w.client, http.MethodDelete, f.path, nil)
-			if err != nil {
+			if w.unanswered(status, err) {
 				f.unknown = true
 				return
 			}
@@ -64,7 +71,7 @@ func (w *writer) run(t *testing.T, s *server, acked *atomic.Int64) {
 		} else {
 			f.pending = w.body()
 			status, answer, err := s.do(w.client, http.MethodPut, f.path, f.pending)
-			if err != nil {
+			if w.unanswered(status, err) {
 				f.unknown = true
 				return
 			}
