@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
@@ -22,6 +23,7 @@ type Catalog struct {
 
 	cluster       *messages.ClusterRow // never changed in place; nil before bootstrap
 	workers       map[string]*messages.WorkerRow
+	workersShared bool              // a View has the map, so a change needs a copy
 	nodes         []string          // of workers
 	ordered       bool              // nodes is sorted
 	raftIDs       map[uint64]string // node by Raft id

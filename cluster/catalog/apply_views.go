@@ -1,10 +1,7 @@
 package catalog
 
 import (
-	"sync"
 	"sync/atomic"
-
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -15,17 +12,14 @@ type View struct {
 	rows    kv.View
 	applied uint64
 	cluster *messages.ClusterRow
-
-	decoded sync.Map // rows of volumes and workers, by key
-	count   atomic.Int32
+	workers map[string]*messages.WorkerRow
+	volumes [128]atomic.Pointer[messages.VolumeRow] // a cache of decoded rows
 }
-
-// maxDecoded limits View.decoded.
-const maxDecoded = 4096
 
 // View returns the current state, which the caller must close. It must be called between batches.
 func (c *Catalog) View() *View {
-	return &View{rows: c.ix.Snapshot(), applied: c.applied, cluster: c.cluster}
+	c.workersShared = true
+	return &View{rows: c.ix.Snapshot(), applied: c.applied, cluster: c.cluster, workers: c.workers}
 }
 
 // Applied returns the log index of the view.
@@ -57,26 +51,20 @@ func (r *ViewReader) Cluster() *messages.ClusterRow { return r.view.cluster }
 
 // Volume is Catalog.Volume.
 func (r *ViewReader) Volume(id uint64) (*messages.VolumeRow, bool) {
-	return sharedRow[*messages.VolumeRow](r, idKey(prefixVolume, id))
+	cached := &r.view.volumes[id%uint64(len(r.view.volumes))]
+	if row := cached.Load(); row != nil && row.Id == id {
+		return row, true
+	}
+	row := &messages.VolumeRow{}
+	if !r.get(idKey(prefixVolume, id), row) {
+		return nil, false
+	}
+	cached.Store(row)
+	return row, true
 }
 
 // Worker is Catalog.Worker.
 func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
-	return sharedRow[*messages.WorkerRow](r, workerKey(node))
-}
-
-// sharedRow returns a row that all readers of the view share.
-func sharedRow[R proto.Message](r *ViewReader, key string) (row R, found bool) {
-	if known, found := r.view.decoded.Load(key); found {
-		return known.(R), true
-	}
-	decoded := row.ProtoReflect().New().Interface()
-	if !r.get(key, decoded) {
-		return row, false
-	}
-	if r.view.count.Load() < maxDecoded {
-		r.view.count.Add(1)
-		r.view.decoded.Store(key, decoded)
-	}
-	return decoded.(R), true
+	row, ok := r.view.workers[node]
+	return row, ok
 }

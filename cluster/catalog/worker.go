@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"maps"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -51,6 +52,9 @@ func (c *Catalog) indexWorker(node string, row *messages.WorkerRow) {
 	}
 	if row.RaftId != 0 {
 		c.raftIDs[row.RaftId] = node
+	}
+	if c.workersShared {
+		c.workers, c.workersShared = maps.Clone(c.workers), false
 	}
 	c.workers[node] = row
 }
