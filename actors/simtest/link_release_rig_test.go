@@ -123,7 +123,7 @@ func (s *site) checkReleases(h *host) {
 		switch content := contentOf(dir, list(dir)); {
 		case s.both.published[content] != r.Name:
 			s.violate("an incomplete release: %s in %s has %s", r.Name, s.name, content)
-		case r.Name == current && content != plain:
+		case r.Name == current && content != plain && !s.both.sendsPlainFiles():
 			s.violate("the directory in %s has %s, and its current release %s", s.name, plain, content)
 		}
 	}
@@ -133,6 +133,15 @@ func (s *site) checkReleases(h *host) {
 // knowingly, but two sites that both take writes may disagree about which one is current.
 func (w *twoSites) mayMix() bool {
 	return w.params.faulty && (w.params.twoWay || w.restoredAt != 0 || w.a.fired["promotion during a cut"] > 0)
+}
+
+// sendsPlainFiles reports whether a site has lost its current release, which is the only reason for a requested walk
+// here. The files of that release may then reach the other site before the news of its deletion.
+func (w *twoSites) sendsPlainFiles() bool {
+	return w.mayMix() && slices.ContainsFunc(slices.Concat(w.a.holders(), w.b.holders()), func(h *host) bool {
+		page, _ := h.catalog.ReadLink(&messages.LinkRef{Name: linkName}, nil, 0)
+		return page.GetLink().GetTerms().GetSettings().GetCompares() > 0
+	})
 }
 
 // releaseState describes the site's releases and its plain directory. It reads all their bytes, and requires that no
