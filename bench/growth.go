@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"math/bits"
@@ -104,7 +105,10 @@ func (g *growth) step(total uint64) error {
 func (l loop) settle() (used, error) {
 	const period = 500 * time.Millisecond
 	first, err := l.usage(false)
-	for before := first; err == nil; {
+	for before, left := first, 10*time.Minute; err == nil; left -= period {
+		if left <= 0 {
+			return used{}, errors.New("the server is still busy after ten minutes; see 'tiercel jobs'")
+		}
 		time.Sleep(period)
 		var now used
 		if now, err = l.usage(false); now.server-before.server <= period/20 {

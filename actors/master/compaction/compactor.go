@@ -192,6 +192,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 		}
 	}
 	if c.job.GetState() == messages.JobState_PAUSED {
+		c.stopPass(ctx)
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {

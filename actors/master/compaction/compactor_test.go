@@ -304,6 +304,22 @@ func TestCompactor_DoesNothingWhileItsJobIsPaused(t *testing.T) {
 	assert.Empty(t, d.Logged)
 }
 
+func TestCompactor_APauseEndsTheRunningPass(t *testing.T) {
+	d := newDump(t, 900)
+	d.grant = false
+	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
+	d.compact(10 * time.Second)
+	require.Len(t, d.asked, passWaiting)
+	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_PAUSED}}
+	d.World.Run(2 * waitLimit)
+	assert.Len(t, d.asked, passWaiting, "it continues with further records")
+
+	d.grant = true
+	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
+	d.World.Run(2 * passRestMax)
+	assert.True(t, d.dropped())
+}
+
 func TestCompactor_RestsWhenAPassMovedNothing(t *testing.T) {
 	d := newDump(t, 3)
 	d.readFails = true

@@ -89,6 +89,14 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 	}
 }
 
+// stopPass lets a pass end with the moves that it has begun. It would otherwise read all its remaining records.
+func (c *Compactor) stopPass(ctx *runtime.Context) {
+	if p := c.pass; p != nil {
+		p.found, p.page, p.ended, p.any = nil, 0, true, true
+		c.advance(ctx)
+	}
+}
+
 // windowBytes returns how much content may be in flight. A fault turns it all into dead copies, so it is only
 // a part of the room on any disk that is short of space: the rest is needed to free them.
 func (c *Compactor) windowBytes() uint64 {
