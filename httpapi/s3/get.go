@@ -121,11 +121,11 @@ func (r *request) describe(row *messages.FileRow) {
 	head, meta := &r.http.Response.Header, model.DecodeHeaders(row.Meta)
 	head.SetContentType(cmp.Or(r.param("response-content-type"), row.ContentType, defaultType))
 	head.SetLastModified(modified(row))
-	head.Add("ETag", etagOf(row))
-	head.Add("Accept-Ranges", "bytes")
-	head.Add("Content-Security-Policy", "sandbox")
-	head.Add("X-Content-Type-Options", "nosniff")
-	head.Add(fieldStorageClass, classOf(row.TierAsked))
+	r.setHeader("ETag", etagOf(row))
+	r.setHeader("Accept-Ranges", "bytes")
+	r.setHeader("Content-Security-Policy", "sandbox")
+	r.setHeader("X-Content-Type-Options", "nosniff")
+	r.setHeader(fieldStorageClass, classOf(row.TierAsked))
 	for _, p := range slices.Backward(r.query) { // the first of several counts
 		if name, overrides := strings.CutPrefix(p.Name, "response-"); overrides && p.Value != "" {
 			if i := slices.Index(model.HeaderNames[:], name); i >= 0 {

@@ -101,8 +101,8 @@ func (r *request) noContent(err error) error {
 
 // setHeader sets a header of the response, unless the value is empty.
 func (r *request) setHeader(name, value string) {
-	if value != "" {
-		r.http.Response.Header.Set(name, value)
+	if value != "" { // no client chooses name, so it need not be cleaned
+		r.http.Response.Header.SetCanonical([]byte(name), []byte(value))
 	}
 }
 
