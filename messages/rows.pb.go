@@ -1121,8 +1121,9 @@ type VolumeRow struct {
 	CreatedAt       uint64                 `protobuf:"varint,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // log index
 	RetiredAt       uint64                 `protobuf:"varint,14,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index of RetireVolume; 0: it was not
 	SealedUnixMs    int64                  `protobuf:"varint,15,opt,name=sealed_unix_ms,json=sealedUnixMs,proto3" json:"sealed_unix_ms,omitempty"`
-	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"` // log index at which live_bytes fell to 0; 0 while it is above
-	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"` // log index at which a file in it was last evicted; 0: never
+	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"`             // log index at which live_bytes fell to 0; 0 while it is above
+	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"`             // log index at which a file in it was last evicted; 0: never
+	LiveRecords     *int64                 `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3,oneof" json:"live_records,omitempty"` // the number of records in live_bytes; absent if created before version 9
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
 	// Byte ranges below committed_end that no commit has referred to, because commits arrive out of order. Ascending.
@@ -1280,6 +1281,13 @@ func (x *VolumeRow) GetEmptiedAt() uint64 {
 func (x *VolumeRow) GetEvictedAt() uint64 {
 	if x != nil {
 		return x.EvictedAt
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetLiveRecords() int64 {
+	if x != nil && x.LiveRecords != nil {
+		return *x.LiveRecords
 	}
 	return 0
 }
@@ -3879,7 +3887,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xec\x05\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xa5\x06\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3906,11 +3914,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12\x1d\n" +
 	"\n" +
-	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12'\n" +
+	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12&\n" +
+	"\flive_records\x18\x12 \x01(\x03H\x00R\vliveRecords\x88\x01\x01\x12'\n" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
-	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscannedB\x0f\n" +
+	"\r_live_records\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -4350,6 +4360,7 @@ func file_messages_rows_proto_init() {
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
 	file_messages_rows_proto_msgTypes[2].OneofWrappers = []any{}
+	file_messages_rows_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

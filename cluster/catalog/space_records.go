@@ -169,6 +169,9 @@ func (c *Catalog) addLive(r record, sign int64) {
 		return
 	}
 	v.row.LiveBytes += sign * int64(r.bytes)
+	if v.row.LiveRecords != nil {
+		*v.row.LiveRecords += sign
+	}
 	c.noteCommitted(v.row, r)
 	if v.row.EmptiedAt = 0; v.row.LiveBytes == 0 && c.since(upgrade.Pins) {
 		v.row.EmptiedAt = c.applying

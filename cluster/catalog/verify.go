@@ -22,6 +22,7 @@ func (c *Catalog) Verify() []string {
 	a := &audit{
 		c:         c,
 		live:      map[uint64]int64{},
+		records:   map[uint64]int64{},
 		usage:     map[string]*messages.TenantRow{},
 		manifests: map[uint64]*manifestAudit{},
 		ages:      map[string]string{},
@@ -60,6 +61,7 @@ type audit struct {
 	c         *Catalog
 	problems  []string
 	live      map[uint64]int64               // bytes of the records in use, by volume
+	records   map[uint64]int64               // their number
 	usage     map[string]*messages.TenantRow // recomputed
 	manifests map[uint64]*manifestAudit
 	ages      map[string]string // age rows not matched yet, by key
@@ -121,11 +123,13 @@ func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
 	}
 	if !indexed {
 		a.live[r.volume] += int64(r.bytes)
+		a.records[r.volume]++
 		return
 	}
 	// A record counts with its first reference, so that no memory is needed for each record.
 	if first, _ := a.c.seek(r.key("")); first >= r.key(key) || first == "" {
 		a.live[r.volume] += int64(r.bytes)
+		a.records[r.volume]++
 	}
 	a.references++
 	if !a.c.exists(r.key(key)) {
@@ -154,6 +158,9 @@ func (a *audit) volumes() {
 	for id, v := range a.c.volumes {
 		if v.row.LiveBytes != a.live[id] {
 			a.problem("volume %d counts %d live bytes, and the rows name %d", id, v.row.LiveBytes, a.live[id])
+		}
+		if n := v.row.LiveRecords; n != nil && *n != a.records[id] {
+			a.problem("volume %d counts %d live records, and the rows name %d", id, *n, a.records[id])
 		}
 		if len(v.row.Members) == 0 && v.row.State == messages.VolumeState_OPEN {
 			a.problem("volume %d has no member", id)

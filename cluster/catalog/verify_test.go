@@ -56,7 +56,8 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		damage func(t *testing.T, r *rig)
 		says   string
 	}{
-		"live bytes": {volume(func(v *messages.VolumeRow) { v.LiveBytes++ }), "live bytes"},
+		"live records": {volume(func(v *messages.VolumeRow) { v.LiveRecords = proto.Int64(-1) }), "live records"},
+		"live bytes":   {volume(func(v *messages.VolumeRow) { v.LiveBytes++ }), "live bytes"},
 		"committed end": {volume(func(v *messages.VolumeRow) { v.CommittedEnd = 60 }),
 			"committed up to 60"},
 		"generation": {volume(func(v *messages.VolumeRow) { v.Generation = 0 }),

@@ -107,8 +107,11 @@ func DeadShareOf(settings *messages.Settings) float64 {
 
 // deadShare returns the share of a volume that nothing refers to.
 func deadShare(row *messages.VolumeRow) float64 {
-	return float64(deadBytes(row)) / float64(max(row.SealedEnd, row.CommittedEnd, 1))
+	return float64(deadBytes(row)) / float64(max(length(row), 1))
 }
+
+// length returns the bytes of one copy of a volume.
+func length(row *messages.VolumeRow) uint64 { return max(row.SealedEnd, row.CommittedEnd) }
 
 // Damaged reports whether a volume has content and every copy that could have it is
 // damaged. No copy can be made from another one then, but most records of each are good,
@@ -142,8 +145,8 @@ func (p *planner) salvage(row *messages.VolumeRow) {
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
 	for _, row := range rows {
-		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && p.deadShare > 0 &&
-			deadShare(row) >= p.wanted(row) && !Damaged(row) {
+		if row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && !Damaged(row) &&
+			p.pressure(row).worthCompacting(row, length(row), p.deadShare) {
 			due = append(due, row)
 		}
 	}
@@ -151,12 +154,12 @@ func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	return due
 }
 
-// wanted is the share of a volume that must be dead before it is compacted.
-func (p *planner) wanted(row *messages.VolumeRow) float64 {
+// pressure returns Squeezed if a disk of the volume is, and otherwise Roomy.
+func (p *planner) pressure(row *messages.VolumeRow) Pressure {
 	if onShortDisk(row, p.short) {
-		return min(p.deadShare, ShortDeadShare)
+		return Squeezed
 	}
-	return p.deadShare
+	return Roomy
 }
 
 func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {

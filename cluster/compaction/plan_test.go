@@ -169,6 +169,31 @@ func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	assert.Empty(t, choices, "what an operator has switched off stays off")
 }
 
+func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
+	for _, c := range []struct {
+		what           string
+		live, records  int64
+		whenRoomy, due bool
+	}{
+		{"large files", 500 * mib, 500, true, true},
+		{"files of 4 KiB", 700 * mib, 175_000, true, true},
+		{"tiny files between the parts of an old archive", 300 * mib, 3_000_000, false, true},
+		{"a few tiny files in an old archive", 30 * mib, 300_000, true, true},
+		{"tiny files and no dead space", 1024 * mib, 10_000_000, false, false},
+	} {
+		row := volume(2, sealed, 1024*mib, c.live)
+		row.LiveRecords = &c.records
+		rows := []*messages.VolumeRow{volume(1, open, 0, 5), row}
+		choices, _ := compaction.Plan(rows, nil, roomy)
+		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)
+		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
+		choices, _ = compaction.Plan(rows, nil, full)
+		assert.Equal(t, c.due, len(choices) == 1, "%s, on a full disk", c.what)
+		row.State = open
+		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.Roomy), c.what)
+	}
+}
+
 func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
 	const disk = 1 << 40
 	usual, never := &messages.Settings{CompactDeadShare: 0.3}, &messages.Settings{}

@@ -14,17 +14,26 @@ const (
 	Roomy Pressure = iota
 	// Short means that the disk is about to reject tier 3. Dead space is freed without delay, and files are evicted.
 	Short
-	// Squeezed means that this does not free enough. Volumes with little dead content are compacted, too, although that
-	// writes up to twenty bytes for each one that it frees.
+	// Squeezed means that this does not free enough. Volumes with little dead content or many tiny files are compacted,
+	// too, although that writes up to twenty bytes for each one that it frees.
 	Squeezed
 )
 
-// deadShare returns the share of dead content at which a volume is compacted; 0 means never.
-func (p Pressure) deadShare(settings *messages.Settings) float64 {
+// Each moved record costs a log command and an entry of the archive, whatever its size. So beyond its first
+// cheapRecords, a volume must free minGainBytes for each live record. Otherwise the dead space between tiny files would
+// cause millions of moves, whose own journal is the next dead space.
+const (
+	cheapRecords = 10_000
+	minGainBytes = 1 << 10
+)
+
+// worthCompacting reports whether a volume of length end has enough dead bytes. share is the setting; 0 means never.
+func (p Pressure) worthCompacting(row *messages.VolumeRow, end uint64, share float64) bool {
+	dead, least := int64(end)-row.LiveBytes, (row.GetLiveRecords()-cheapRecords)*minGainBytes
 	if p == Squeezed {
-		return min(DeadShareOf(settings), ShortDeadShare)
+		share, least = min(share, ShortDeadShare), 0
 	}
-	return DeadShareOf(settings)
+	return share > 0 && float64(dead)/float64(max(end, 1)) >= share && dead >= least
 }
 
 // An open volume is not sealed for fewer dead bytes than a thousandth of its disk, within these bounds.
@@ -36,12 +45,12 @@ const (
 // SealToReclaim reports whether an open volume of length end is worth compacting, for which it must be sealed. disk is
 // the size of its largest disk, and p the highest pressure on its disks.
 func SealToReclaim(row *messages.VolumeRow, end, disk uint64, settings *messages.Settings, p Pressure) bool {
-	dead, share, least := end-min(end, uint64(row.LiveBytes)), p.deadShare(settings), min(disk/1000, maxDeadBytes)
+	dead, least := end-min(end, uint64(row.LiveBytes)), min(disk/1000, maxDeadBytes)
 	if row.State != messages.VolumeState_OPEN || dead < minDeadBytes {
 		return false
 	}
 	if p == Short { // otherwise each new volume would be sealed immediately
 		least = placement.RoomForVolume(disk) / 4
 	}
-	return p == Squeezed && row.LiveBytes == 0 || share > 0 && float64(dead) >= share*float64(end) && dead >= least
+	return p == Squeezed && row.LiveBytes == 0 || dead >= least && p.worthCompacting(row, end, DeadShareOf(settings))
 }

@@ -50,7 +50,7 @@ func (r *Rest) Learn(s *Space, nodes []string) (changed []string) {
 // AtRest reports whether a volume needs no attention.
 func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && row.SealedEnd >= r.mergeBelow &&
-		(r.deadShare == 0 || deadShare(row) < r.deadShare) && !Damaged(row) &&
+		!Roomy.worthCompacting(row, length(row), r.deadShare) && !Damaged(row) &&
 		!onShortDisk(row, func(node string) bool { return r.short[node] })
 }
 

@@ -67,7 +67,7 @@ func (s *Space) read() map[uint64]bool {
 
 // deadBytes returns the bytes of one copy of a volume that nothing refers to.
 func deadBytes(row *messages.VolumeRow) uint64 {
-	return uint64(max(0, int64(max(row.SealedEnd, row.CommittedEnd))-row.LiveBytes))
+	return uint64(max(0, int64(length(row))-row.LiveBytes))
 }
 
 // IsSqueezed reports whether a worker is in Squeezed.
@@ -82,9 +82,8 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 		}
 		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
-	share := pressure.deadShare(s.Settings)
 	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
-		(row.State == messages.VolumeState_RETIRING || share > 0 && deadShare(row) >= share)
+		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), DeadShareOf(s.Settings)))
 }
 
 // Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many

@@ -21,7 +21,14 @@ import (
 //	   counted by host; the event of a loss has its tier
 //	8  releases; directories can be renamed; a new master shortens the pins of unfinished backups;
 //	   workers copy the records of compaction
-const Newest = 8
+//	9  volumes count their live records; a link waits for the release that was offered last
+const Newest = 9
+
+// RecordCounts is the first cluster version whose new volumes count their live records.
+const RecordCounts = 9
+
+// LastOffer is the first cluster version in which a link waits for the release that was offered last under a name.
+const LastOffer = 9
 
 // Releases is the first cluster version with releases and renames of directories.
 const Releases = 8
