@@ -33,10 +33,12 @@ func (c *Catalog) missingAt(l *linkEnd, path string) *messages.LinkEntry {
 func (c *Catalog) noteMissing(l *linkEnd, in *messages.LinkEntry) {
 	old, most, row := c.missingAt(l, in.Path), uint64(link.MaxMissing), &messages.FileRow{}
 	row.SizeBytes = contentBytes(in.Path, in.Row)
-	if model.InReleasesDir(in.Path) { // it cannot arrive unless it is recorded
-		most, row.Meta = most+model.MaxReleases, in.Row.Meta
+	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
+	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
+	if model.InReleasesDir(in.Path) {
+		most, row.Meta, outdated = most+model.MaxReleases, in.Row.Meta, outdated && !c.since(upgrade.LastOffer)
 	}
-	if !c.since(upgrade.Releases) || old == nil && l.row.Missing >= most || link.Compare(in.Stamp, old.GetStamp()) < 0 {
+	if !c.since(upgrade.Releases) || old == nil && l.row.Missing >= most || outdated {
 		return
 	}
 	if stored := filesDirOf(in.Path, row); stored != "" {

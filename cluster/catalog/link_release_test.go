@@ -127,6 +127,22 @@ func TestLinkRelease_IncompleteFilesAreFreed(t *testing.T) {
 	}
 }
 
+func TestLinkRelease_AnOlderOneArrivesAfterItsSenderWasRestored(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	restored, _ := releaseRigs(t, false)
+	restored.published("one", 20)
+	a.published("one", 20)
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	a.published("one", 30)
+	sendFilesOf(a.fresh(0).Entries[0], a, b)
+
+	shipReleases(restored, b)
+	assert.Equal(t, "one", b.latest())
+	assert.Empty(t, b.missing())
+	bytes, _ := b.used()
+	assert.EqualValues(t, 20, bytes, "the files of the forgotten release are freed")
+}
+
 func TestLinkRelease_IsHeldWhileThePeerIsTooOld(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(report(&messages.LinkSite{Cluster: "b"}))
