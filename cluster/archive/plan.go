@@ -73,6 +73,21 @@ func complete(items []Item) (points []Item) {
 	return points
 }
 
+// keptCheckpoints returns the newest complete checkpoint and its spares. An unreadable one is a spare only if there are
+// not enough others.
+func keptCheckpoints(in Input) []Item {
+	var readable, unreadable []Item
+	for n, p := range complete(in.Items) {
+		if n > 0 && slices.ContainsFunc(in.Unreadable, func(part Item) bool { return part.whole() == p }) {
+			unreadable = append(unreadable, p)
+		} else {
+			readable = append(readable, p)
+		}
+	}
+	points := append(readable, unreadable...)
+	return points[:min(len(points), KeepCheckpoints)]
+}
+
 // sortedSegments returns the journal segments in the order of the log. A segment precedes those that it includes.
 func sortedSegments(items []Item) []Item {
 	segments := slices.DeleteFunc(slices.Clone(items), func(i Item) bool { return i.Kind != Journal })
@@ -101,7 +116,7 @@ func Follow(items []Item, generation, from uint64) (segments []Item, to uint64) 
 
 // Plan decides whether a checkpoint or a merge is due, and which files can be deleted.
 func Plan(in Input) Output {
-	points := complete(in.Items)
+	points := keptCheckpoints(in)
 	out := Output{Retire: retire(in, points)}
 	if len(points) == 0 || points[0].Generation != in.Generation {
 		out.Checkpoint = in.Under == 0
@@ -115,7 +130,7 @@ func Plan(in Input) Output {
 	}
 	segments, to := Follow(in.Items, in.Generation, out.Newest)
 	out.Journaled = to
-	for _, p := range points[:min(len(points), KeepCheckpoints)] {
+	for _, p := range points {
 		if p.Generation != in.Generation {
 			continue
 		}
@@ -140,11 +155,11 @@ func Plan(in Input) Output {
 
 // retire returns the files that belong neither to the kept checkpoints nor to their journal, and the
 // segments that a merge has replaced.
-func retire(in Input, points []Item) (out []Item) {
-	if len(points) == 0 {
+func retire(in Input, kept []Item) (out []Item) {
+	if len(kept) == 0 {
 		return nil // without a complete checkpoint, a recovery may need any file
 	}
-	kept, replaced := points[:min(len(points), KeepCheckpoints)], merged(in.Items, in.Unreadable)
+	replaced := merged(in.Items, in.Unreadable)
 	for _, i := range in.Items {
 		switch {
 		case i.Kind == Checkpoint && slices.Contains(kept, i.whole()):

@@ -110,6 +110,19 @@ func TestPlan_SaysWhatIsDue(t *testing.T) {
 	assert.Empty(t, raised.Retire, "it is all there is")
 }
 
+func TestPlan_DeletesADamagedCheckpointOnceItIsReplaced(t *testing.T) {
+	damaged := checkpoint(1, 120, 2, 0, 1)
+	in := Input{
+		Generation: 1, Unreadable: damaged[1:],
+		Items: together(checkpoint(1, 100, 1, 0), damaged, []Item{journal(1, 101, 120), journal(1, 121, 140)}),
+	}
+	assert.Empty(t, Plan(in).Retire)
+	in.Items = together(in.Items, checkpoint(1, 140, 1, 0))
+	assert.Equal(t, damaged, Plan(in).Retire, "the older checkpoint and its journal are the spare")
+	in.Items = together(damaged, checkpoint(1, 140, 1, 0))
+	assert.Empty(t, Plan(in).Retire, "there is no better spare")
+}
+
 func TestPlan_LimitsTheSegmentsAlsoIfNoneIsMerged(t *testing.T) {
 	items := []Item{{Kind: Checkpoint, Generation: 1, Index: 100, Of: 1, Bytes: 1 << 30}}
 	for n := range uint64(4095) {

@@ -48,6 +48,7 @@ type Archive struct {
 	newest  time.Time      // when the newest checkpoint was complete; zero: by an earlier master
 	// Why the newest task and the newest checkpoint failed; "" after a success.
 	failure, checkFailure string
+	warned                bool // about these failures
 	backups               []*backupWait
 }
 
@@ -194,9 +195,15 @@ func (a *Archive) onReply(ctx *runtime.Context, m messages.Headed) {
 	}
 }
 
-// fail gives a task up. The next round reads the rows of the archive again.
+// fail gives a task up. The next round reads the rows of the archive again. A single failure is normal, because volumes
+// are sealed at any time, so only the second in a row is logged.
 func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
+	repeated := t == a.task && a.failure != "" || t != a.task && a.checkFailure != ""
 	if a.failure == "" && a.checkFailure == "" {
+		a.warned = false
+	}
+	if repeated && !a.warned {
+		a.warned = true
 		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
 			"step", t.what, "reason", why)
 	}
@@ -236,7 +243,7 @@ func (a *Archive) onListed(ctx *runtime.Context, m *messages.LookupReply) {
 	// Until this master's epoch is in the log, the rows may be outdated.
 	if page == nil || page.Error != nil || cluster.GetTerm() != a.cfg.Term ||
 		cluster.GetGeneration() != a.cfg.Generation {
-		a.task = nil
+		a.task, a.listed = nil, false // unreadable is incomplete
 		return
 	}
 	a.clusterID = cluster.ClusterId

@@ -99,12 +99,12 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
-	c.part, c.failures = c.part+1, 0
+	c.part, c.failures, a.checkFailure = c.part+1, 0, ""
 	if c.part < item.Of {
 		a.nextPiece(ctx, c)
 		return
 	}
-	a.check, a.checkFailure, a.newest = nil, "", ctx.Now()
+	a.check, a.newest = nil, ctx.Now()
 	a.covered(ctx, c.index, a.coverAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
 	if a.task == nil && a.listed {

@@ -96,3 +96,39 @@ func TestMerge_WritesTheSegmentsThatTheLogReturnsCompletely(t *testing.T) {
 		assert.Equal(t, 1, listings, "%s: the archive has failed although it is up to date", name)
 	}
 }
+
+func TestMerge_KeepsTheSourcesOfAnUnreadableSegmentIfAListingFails(t *testing.T) {
+	r, page := mastertest.New(t, 0), tinySegments()
+	page.Files = append(page.Files, &messages.ListedFile{Path: segmentPath(101, 140), Unreadable: true})
+	deletions, listings := 0, 0
+	fake := func(ctx *runtime.Context, msg any) {
+		switch m := msg.(type) {
+		case *messages.Lookup:
+			answer := page
+			if listings++; listings == 2 {
+				answer = &messages.ListReply{Error: &messages.Error{Message: "it is busy"}}
+			}
+			ctx.Reply(&messages.LookupReply{Header: messages.ReplyHeader(m.Header), Answers: []*messages.LookupAnswer{
+				{Kind: &messages.LookupAnswer_Status{Status: r.Status}},
+				{Kind: &messages.LookupAnswer_List{List: answer}},
+			}})
+		case *messages.ReadLog:
+			ctx.Reply(&messages.ReadLogReply{Header: messages.ReplyHeader(m.Header), Applied: 140})
+		case *messages.Commit:
+			deletions++
+		}
+	}
+	for _, path := range []string{messages.CatalogPath, messages.LogPath, messages.CoordinatorPath} {
+		r.Spawn("a", path, fake)
+	}
+	a, relisted := New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second}), false
+	r.Spawn("a", "archive", func(ctx *runtime.Context, msg any) {
+		if a.Receive(ctx, msg); a.listed && a.task == nil && !relisted {
+			relisted = true
+			a.list(ctx, "") // as after mergesPerListing merges
+		}
+	})
+	r.World.Run(5 * time.Second)
+	assert.Greater(t, listings, 2)
+	assert.Zero(t, deletions)
+}
