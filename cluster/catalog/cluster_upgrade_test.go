@@ -112,3 +112,24 @@ func TestVersion_LongPathsAreStoredFromVersionThreeOn(t *testing.T) {
 	r.mustDo(put(longest))
 	r.refuses(model.CodeInvalidArgument, put(longest+"x"))
 }
+
+func TestVersion_OnlyVolumesOfVersionNineCountTheirRecords(t *testing.T) {
+	r, first := emptyRig(t), bootstrap()
+	first.GetBootstrap().ClusterVersion = upgrade.RecordCounts - 1
+	r.mustDo(first)
+	r.mustDo(createVolume(model.TierCritical, "n-1"))
+	r.mustDo(r.put("/old", 10))
+	r.mustDo(register("n-1", nil))
+	r.mustDo(raiseVersion(upgrade.RecordCounts))
+	r.mustDo(r.put("/later", 10))
+	assert.Nil(t, r.volume(1).LiveRecords, "its earlier records were not counted")
+
+	r = newRig(t)
+	r.mustDo(r.put("/a", 10, 20))
+	r.mustDo(r.put("/b", 10))
+	r.mustDo(r.copyOf("/a", "/copy"))
+	assert.EqualValues(t, 3, r.volume(1).GetLiveRecords())
+	r.mustDo(deleteFile("/a", nil))
+	r.mustDo(deleteFile("/b", nil))
+	assert.EqualValues(t, 2, r.volume(1).GetLiveRecords(), "those of the copy")
+}
