@@ -117,6 +117,7 @@ func TestPlan_DeletesADamagedCheckpointOnceItIsReplaced(t *testing.T) {
 		Items: together(checkpoint(1, 100, 1, 0), damaged, []Item{journal(1, 101, 120), journal(1, 121, 140)}),
 	}
 	assert.Empty(t, Plan(in).Retire)
+	assert.EqualValues(t, 120, Plan(in).Newest)
 	in.Items = together(in.Items, checkpoint(1, 140, 1, 0))
 	assert.Equal(t, damaged, Plan(in).Retire, "the older checkpoint and its journal are the spare")
 	in.Items = together(damaged, checkpoint(1, 140, 1, 0))
@@ -165,6 +166,11 @@ func TestCandidates_TheHighestGenerationThatGoesFurthestComesFirst(t *testing.T)
 	segments, _ := Follow(found, 2, 200)
 	assert.Equal(t, []Item{journal(2, 101, 250), journal(2, 251, 260)}, segments)
 	assert.Empty(t, Candidates(checkpoint(1, 100, 2, 0)))
+	var order []uint64
+	for _, base := range Candidates(together(found, checkpoint(2, 250, 1, 0))) {
+		order = append(order, base.Index)
+	}
+	assert.Equal(t, []uint64{200, 250, 100, 500}, order, "the whole history is replayed")
 }
 
 func TestMatters_LeavesOutWhatTheArchiveItselfLogs(t *testing.T) {

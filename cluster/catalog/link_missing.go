@@ -30,13 +30,15 @@ func (c *Catalog) missingAt(l *linkEnd, path string) *messages.LinkEntry {
 }
 
 // noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
-func (c *Catalog) noteMissing(l *linkEnd, in *messages.LinkEntry) {
+// alone says that the offer has no other entries, so that a release was found to be incomplete.
+func (c *Catalog) noteMissing(l *linkEnd, in *messages.LinkEntry, alone bool) {
 	old, most, row := c.missingAt(l, in.Path), uint64(link.MaxMissing), &messages.FileRow{}
 	row.SizeBytes = contentBytes(in.Path, in.Row)
 	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
 	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
 	if model.InReleasesDir(in.Path) {
-		most, row.Meta, outdated = most+model.MaxReleases, in.Row.Meta, outdated && !c.since(upgrade.LastOffer)
+		most, row.Meta = most+model.MaxReleases, in.Row.Meta
+		outdated = outdated && (!alone || !c.since(upgrade.LastOffer))
 	}
 	if !c.since(upgrade.Releases) || old == nil && l.row.Missing >= most || outdated {
 		return

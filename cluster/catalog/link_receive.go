@@ -143,7 +143,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		}
 		res.Verdicts[i] = byte(verdict)
 		if verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil && place.Kind != release.KindFile {
-			c.noteMissing(l, in)
+			c.noteMissing(l, in, len(entries) == 1)
 		}
 	}
 	c.checkReleaseRoom(l, entries, res.Verdicts)

@@ -77,6 +77,25 @@ func TestLinkRelease_AStampIsSmall(t *testing.T) {
 	assert.Equal(t, "bad_field", b.do(offer(record)).Details["reason"])
 }
 
+func TestLinkRelease_AnOlderOfferIsIgnoredBeforeItsVersion(t *testing.T) {
+	for version, want := range map[uint32]uint64{upgrade.LastOffer - 1: 2, upgrade.LastOffer: 1} {
+		r, boot := emptyRig(t), bootstrap()
+		boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
+		r.mustDo(boot)
+		r.mustDo(createLink(&messages.LinkScope{
+			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
+		}, "a"))
+		x := &messages.Release{Name: "one", Id: release.Hash("one")}
+		newer := r.announce(x)
+		newer.Stamp.TimeUs = 2
+		r.verdictOn(newer)
+		r.announce(x)
+		page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_MISSING}, 0)
+		require.NoError(t, err)
+		assert.Equal(t, want, page.Entries[0].Stamp.TimeUs, "version %d", version)
+	}
+}
+
 // An older master passes on the fields that it does not know, and accepts the stamp.
 func TestLinkRelease_AnActivationIsNotCheckedBeforeItsVersion(t *testing.T) {
 	for version, accepted := range map[uint32]bool{upgrade.Releases - 1: true, upgrade.Releases: false} {

@@ -143,6 +143,22 @@ func TestLinkRelease_AnOlderOneArrivesAfterItsSenderWasRestored(t *testing.T) {
 	assert.EqualValues(t, 20, bytes, "the files of the forgotten release are freed")
 }
 
+func TestLinkRelease_ARepeatedOfferOfItsPredecessorLeavesItMissing(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.published("one", 20)
+	stale := a.fresh(0).Entries[0]
+	shipReleases(a, b)
+	a.mustDo(a.put("/m/x", 10))
+	other := a.fresh(0).Entries[0]
+	ship(a, b)
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
+	a.published("one", 30)
+	sendFilesOf(a.fresh(0).Entries[0], a, b)
+	b.mustDo(offer(stale, other))
+	b.verdictOn(stale)
+	assert.Equal(t, []string{stale.Path}, b.missing())
+}
+
 func TestLinkRelease_IsHeldWhileThePeerIsTooOld(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(report(&messages.LinkSite{Cluster: "b"}))

@@ -33,15 +33,15 @@ type Choice struct {
 }
 
 // Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
-// A zero dead share means never, and so does a zero size for merging. short reports whether the disk of a worker is
-// Squeezed.
+// A zero dead share means never, and so does a zero size for merging. pressure returns the highest pressure on the disks
+// of a volume.
 func Plan(
-	rows []*messages.VolumeRow, settings *messages.Settings, short func(node string) bool,
+	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
 ) (choices []Choice, blockers []string) {
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
-		short: short,
+		pressure: pressure,
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -67,7 +67,7 @@ func Plan(
 type planner struct {
 	deadShare  float64
 	mergeBelow uint64
-	short      func(node string) bool
+	pressure   func(*messages.VolumeRow) Pressure
 	open       map[uint32]bool // tiers with an open volume to move content to
 	dead       int             // retiring volumes without content
 	retiring   int             // retiring volumes with content
@@ -152,14 +152,6 @@ func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	}
 	slices.SortStableFunc(due, func(a, b *messages.VolumeRow) int { return -cmp.Compare(deadShare(a), deadShare(b)) })
 	return due
-}
-
-// pressure returns Squeezed if a disk of the volume is, and otherwise Roomy.
-func (p *planner) pressure(row *messages.VolumeRow) Pressure {
-	if onShortDisk(row, p.short) {
-		return Squeezed
-	}
-	return Roomy
 }
 
 func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {

@@ -153,9 +153,9 @@ func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {
 	assert.Len(t, choices, compaction.MaxDead)
 }
 
-func roomy(string) bool { return false }
+func roomy(*messages.VolumeRow) compaction.Pressure { return compaction.Roomy }
 
-func full(string) bool { return true }
+func full(*messages.VolumeRow) compaction.Pressure { return compaction.Squeezed }
 
 func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), volume(2, sealed, 1000, 940), volume(3, sealed, 1000, 960)}
@@ -187,8 +187,14 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		choices, _ := compaction.Plan(rows, nil, roomy)
 		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)
 		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
-		choices, _ = compaction.Plan(rows, nil, full)
-		assert.Equal(t, c.due, len(choices) == 1, "%s, on a full disk", c.what)
+		nearlyFull := &compaction.Space{
+			Settings: &messages.Settings{CompactDeadShare: 0.3, FullUsedShare: 0.9},
+			Workers: map[string]*messages.WorkerView{
+				"n-1": {Report: &messages.CapacityReport{TotalBytes: 100 << 30, FreeBytes: 5 << 30}},
+			},
+		}
+		choices, _ = compaction.Plan(rows, nil, nearlyFull.Pressure)
+		assert.Equal(t, c.due, len(choices) == 1, "%s: it is compacted before files are evicted", c.what)
 		row.State = open
 		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.Roomy), c.what)
 	}

@@ -14,14 +14,14 @@ const (
 	Roomy Pressure = iota
 	// Short means that the disk is about to reject tier 3. Dead space is freed without delay, and files are evicted.
 	Short
-	// Squeezed means that this does not free enough. Volumes with little dead content or many tiny files are compacted,
-	// too, although that writes up to twenty bytes for each one that it frees.
+	// Squeezed means that this does not free enough. Volumes with little dead content are compacted, too, although that
+	// writes up to twenty bytes for each one that it frees.
 	Squeezed
 )
 
-// Each moved record costs a log command and an entry of the archive, whatever its size. So beyond its first
-// cheapRecords, a volume must free minGainBytes for each live record. Otherwise the dead space between tiny files would
-// cause millions of moves, whose own journal is the next dead space.
+// Each moved record costs a log command and an entry of the archive, whatever its size. So on roomy disks a volume
+// must free minGainBytes for each live record beyond its first cheapRecords. Otherwise the dead space between tiny
+// files would cause millions of moves, whose own journal is the next dead space.
 const (
 	cheapRecords = 10_000
 	minGainBytes = 1 << 10
@@ -29,11 +29,12 @@ const (
 
 // worthCompacting reports whether a volume of length end has enough dead bytes. share is the setting; 0 means never.
 func (p Pressure) worthCompacting(row *messages.VolumeRow, end uint64, share float64) bool {
-	dead, least := int64(end)-row.LiveBytes, (row.GetLiveRecords()-cheapRecords)*minGainBytes
 	if p == Squeezed {
-		share, least = min(share, ShortDeadShare), 0
+		share = min(share, ShortDeadShare)
 	}
-	return share > 0 && float64(dead)/float64(max(end, 1)) >= share && dead >= least
+	dead := int64(end) - row.LiveBytes
+	return share > 0 && float64(dead)/float64(max(end, 1)) >= share &&
+		(p > Roomy || dead >= (row.GetLiveRecords()-cheapRecords)*minGainBytes)
 }
 
 // An open volume is not sealed for fewer dead bytes than a thousandth of its disk, within these bounds.

@@ -13,7 +13,7 @@ import (
 
 func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 	decide := func(s *compaction.Space) string {
-		choices, blockers := compaction.Plan(s.Movable(), s.Settings, s.IsSqueezed)
+		choices, blockers := compaction.Plan(s.Movable(), s.Settings, s.Pressure)
 		return fmt.Sprint(choices, blockers, s.Needs([]string{"a"}), s.Report())
 	}
 	for _, c := range []struct {

@@ -70,8 +70,16 @@ func deadBytes(row *messages.VolumeRow) uint64 {
 	return uint64(max(0, int64(length(row))-row.LiveBytes))
 }
 
-// IsSqueezed reports whether a worker is in Squeezed.
-func (s *Space) IsSqueezed(node string) bool { return s.Squeezed[node] }
+// Pressure returns the highest pressure on the disks of a volume.
+func (s *Space) Pressure(row *messages.VolumeRow) Pressure {
+	switch {
+	case onShortDisk(row, func(node string) bool { return s.Squeezed[node] }):
+		return Squeezed
+	case onShortDisk(row, s.Short):
+		return Short
+	}
+	return Roomy
+}
 
 // freeable reports whether a volume will be compacted under this pressure, unless a pin holds it.
 func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
@@ -166,7 +174,7 @@ func (s *Space) Report() *messages.SpaceReport {
 			r.PinnedBytes += dead[row.Id]
 			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
 		} else {
-			r.Reclaiming = r.Reclaiming || wanted && (s.freeable(row, Short) || onShortDisk(row, s.IsSqueezed))
+			r.Reclaiming = r.Reclaiming || wanted && s.freeable(row, s.Pressure(row))
 		}
 	}
 	for i, b := range s.Backups {

@@ -195,23 +195,22 @@ func (a *Archive) onReply(ctx *runtime.Context, m messages.Headed) {
 	}
 }
 
-// fail gives a task up. The next round reads the rows of the archive again. A single failure is normal, because volumes
-// are sealed at any time, so only the second in a row is logged.
+// fail gives a task up. The next round reads the rows of the archive again. A write that fails once is not logged,
+// because its volume can be sealed at any time.
 func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
-	repeated := t == a.task && a.failure != "" || t != a.task && a.checkFailure != ""
-	if a.failure == "" && a.checkFailure == "" {
-		a.warned = false
+	a.warned = a.warned && (a.failure != "" || a.checkFailure != "")
+	a.listed = false
+	repeated := a.failure != ""
+	if t == a.task {
+		a.task, a.failure = nil, t.what+": "+why
+	} else {
+		a.check, a.checkFailure = a.check.pause(), t.what+": "+why
+		repeated = a.check == nil || a.check.failures > 1
 	}
 	if repeated && !a.warned {
 		a.warned = true
 		ctx.Log().Warn("the archive of the catalog is not up to date; a recovery would miss the latest changes",
 			"step", t.what, "reason", why)
-	}
-	a.listed = false
-	if t == a.task {
-		a.task, a.failure = nil, t.what+": "+why
-	} else {
-		a.check, a.checkFailure = a.check.pause(), t.what+": "+why
 	}
 }
 

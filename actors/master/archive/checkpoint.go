@@ -79,8 +79,8 @@ func (a *Archive) nextPiece(ctx *runtime.Context, c *checkpointing) {
 func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) {
 	c := a.check
 	if m.Error != nil || len(m.Data) == 0 || m.TotalBytes == 0 {
+		c.failures = maxPartFailures // the next one takes a new snapshot
 		a.fail(ctx, &c.task, "snapshot "+m.Error.GetMessage())
-		a.check = nil // the next one takes a new snapshot
 		return
 	}
 	c.total, c.offset = m.TotalBytes, c.offset+uint64(len(m.Data))
@@ -99,12 +99,12 @@ func (a *Archive) onPiece(ctx *runtime.Context, m *messages.FetchSnapshotReply) 
 }
 
 func (a *Archive) partWritten(ctx *runtime.Context, c *checkpointing, item rules.Item) {
-	c.part, c.failures, a.checkFailure = c.part+1, 0, ""
+	c.part, c.failures = c.part+1, 0
 	if c.part < item.Of {
 		a.nextPiece(ctx, c)
 		return
 	}
-	a.check, a.newest = nil, ctx.Now()
+	a.check, a.checkFailure, a.newest = nil, "", ctx.Now()
 	a.covered(ctx, c.index, a.coverAt)
 	ctx.Log().Info("a checkpoint of the catalog is complete", "index", c.index, "bytes", c.total)
 	if a.task == nil && a.listed {

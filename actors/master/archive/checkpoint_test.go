@@ -14,8 +14,8 @@ import (
 )
 
 // requestsOfCheckpoint writes a checkpoint of three parts, of which the second fails that many times. It returns the
-// numbers of the parts that the archive has read, with -1 for each snapshot.
-func requestsOfCheckpoint(t *testing.T, failures int) (requests []int) {
+// numbers of the parts that the archive has read, with -1 for each snapshot, and whether it has warned.
+func requestsOfCheckpoint(t *testing.T, failures int) (requests []int, warned bool) {
 	r, part := mastertest.New(t, 0), make([]byte, rules.PartBytes)
 	fake := func(ctx *runtime.Context, msg any) {
 		switch m := msg.(type) {
@@ -54,18 +54,22 @@ func requestsOfCheckpoint(t *testing.T, failures int) (requests []int) {
 	} {
 		r.Spawn("a", path, fake)
 	}
-	r.Start("a", "archive", func() runtime.Actor {
-		return New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second})
-	})
+	a := New(Config{Term: mastertest.Term, Generation: mastertest.Generation, Every: time.Second})
+	r.Start("a", "archive", func() runtime.Actor { return a })
 	r.World.RunUntil(func() bool { return slices.Contains(requests, 2) }, time.Minute)
-	return requests
+	return requests, a.warned
 }
 
 func TestCheckpoint_ContinuesAtAPartThatFailed(t *testing.T) {
-	assert.Equal(t, []int{-1, 0, 1, 1, 1, 2}, requestsOfCheckpoint(t, 2))
+	requests, warned := requestsOfCheckpoint(t, 2)
+	assert.Equal(t, []int{-1, 0, 1, 1, 1, 2}, requests)
+	assert.True(t, warned)
+	_, warned = requestsOfCheckpoint(t, 1)
+	assert.False(t, warned, "one sealed volume is no reason to warn")
 }
 
 func TestCheckpoint_StartsOverIfAPartKeepsFailing(t *testing.T) {
 	want := slices.Concat([]int{-1, 0}, slices.Repeat([]int{1}, maxPartFailures), []int{-1, 0, 1, 2})
-	assert.Equal(t, want, requestsOfCheckpoint(t, maxPartFailures))
+	requests, _ := requestsOfCheckpoint(t, maxPartFailures)
+	assert.Equal(t, want, requests)
 }

@@ -196,7 +196,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {
-		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.space.IsSqueezed)
+		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.space.Pressure)
 		for _, choice := range choices {
 			if !c.pass.writesTo(choice.Volume) {
 				c.retire(ctx, choice)
