@@ -28,6 +28,7 @@ func growthCommand(w io.Writer, arguments []string) error {
 	g, flags := &growth{out: w}, r.flags("growth")
 	most := flags.Uint64("files", 10_000_000, "of the last step; each needs about 600 bytes of disk")
 	flags.BoolVar(&g.random, "random", false, "random names instead of ascending ones")
+	deletions := flags.Uint64("delete", 0, "then delete that many of the first files, and time listings")
 	cache := flags.String("index-cache", "", "of the server; empty: its default")
 	if err := parse(flags, arguments, "files"); err != nil {
 		return err
@@ -45,8 +46,40 @@ func growthCommand(w io.Writer, arguments []string) error {
 				return err
 			}
 		}
-		return nil
+		if *deletions == 0 {
+			return nil
+		}
+		return g.listAfterDeletes(min(*deletions, g.files))
 	}, extra...)
+}
+
+// listAfterDeletes deletes files, and times the first page of their directory without waiting for the server to settle.
+func (g *growth) listAfterDeletes(count uint64) error {
+	firstPage := fetch(filesRoute + "?limit=100&prefix=/bench/growth/")
+	times := func(when string) error {
+		fmt.Fprintf(g.out, "\nthree listings %s, ms:", when)
+		for range 3 {
+			m, err := loop{addr: g.server.http, connections: 1, count: 1, op: firstPage}.runWithoutFailures()
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(g.out, " %.1f", m.P50.Seconds()*1000)
+		}
+		_, err := fmt.Fprintln(g.out)
+		return err
+	}
+	deleting := loop{addr: g.server.http, connections: 64, count: count, op: g.remove}
+	if _, err := deleting.runWithoutFailures(); err != nil {
+		return err
+	}
+	if err := times(fmt.Sprintf("after %d deletes", count)); err != nil {
+		return err
+	}
+	g.server.child.Kill()
+	if err := g.server.start(); err != nil {
+		return err
+	}
+	return times("after a kill and a restart")
 }
 
 // appendPath appends the path of file n.
@@ -143,6 +176,11 @@ func (g *growth) put(w *worker, n uint64) (int64, string) {
 		method: "PUT", path: string(g.appendPath([]byte(filesRoute), n)), body: appendContent(nil, n),
 	})
 	return 0, failure(a, err, 201)
+}
+
+func (g *growth) remove(w *worker, n uint64) (int64, string) {
+	a, err := w.conn.do(request{method: "DELETE", path: string(g.appendPath([]byte(filesRoute), n))})
+	return 0, failure(a, err, 204)
 }
 
 // get reads a random file of the batches, and compares its content.
