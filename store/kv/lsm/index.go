@@ -108,8 +108,9 @@ func (x *index) Get(key string) (string, bool) {
 	return x.last.value, x.last.found
 }
 
-// probeEvery is the number of failed lookups for each one after which lookup finds the next row.
-const probeEvery = 64
+// probeEvery is the number of failed lookups for each one after which lookup finds the next row. It is prime, so
+// that each of the rows that a command writes in turn is probed.
+const probeEvery = 61
 
 // lookup reads a row from disk. Most new rows continue one of a few ascending sequences, so it learns the empty ranges
 // ahead of them, in which a lookup needs no disk.

@@ -46,6 +46,23 @@ func TestGet_FindsTheRowsAtBothEndsOfAnEmptyRange(t *testing.T) {
 	r.requireRow("f/m", "loaded")
 }
 
+func TestGet_LearnsAnAscendingSequenceBetweenRandomKeys(t *testing.T) {
+	for offset := range 2 {
+		x, _ := start(t, vfs.NewMem()).x.(*index)
+		x.Set("f/y", "between the two")
+		x.Set("f/zz", "end")
+		for n := offset; n < 4*probeEvery; n++ {
+			if n%2 == 0 {
+				x.Set(fmt.Sprintf("f/%03d", 999-n), "descending, which no range helps")
+			} else {
+				x.Set(fmt.Sprintf("f/z%03d", n), "ascending")
+			}
+		}
+		_, learned := x.ahead.end("f/z999")
+		require.True(t, learned, "offset %d", offset)
+	}
+}
+
 // Pebble reports corruption to its listener, but any other read error only to the reader.
 func TestFailedRead_IsNeitherAMissingRowNorTheEndOfTheRows(t *testing.T) {
 	for name, read := range map[string]func(x kv.Stored){
