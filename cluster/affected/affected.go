@@ -19,8 +19,8 @@ type Page struct {
 	Within bool
 }
 
-// Files returns up to limit affected files after the cursor after ("" to start). An empty tenant means all tenants. It
-// checks every volume once and, if any is affected, scans about rows catalog rows. The cluster's own files are left
+// Files returns up to limit affected files after the cursor after ("" to start). An empty tenant means all tenants. If
+// any volume is affected, it scans about rows catalog rows. It reads no other volume. The cluster's own files are left
 // out, because no user could store them again.
 func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	volumes := affectedVolumes(c)
@@ -91,15 +91,12 @@ type affectedVolume struct {
 // affectedVolumes returns the volumes with unreadable content.
 func affectedVolumes(c *catalog.Catalog) map[uint64]affectedVolume {
 	volumes := make(map[uint64]affectedVolume)
-	for _, row := range c.Volumes() {
+	for _, row := range c.UnreadableVolumes() {
 		stands := replication.AvailabilityOf(row, func(node string) messages.WorkerState {
 			w, _ := c.Worker(node)
 			return w.GetState()
 		})
-		if v := (affectedVolume{row: row, rest: restState(row, stands)}); stands.Lost ||
-			v.rest != messages.ContentState_CONTENT_STATE_UNSPECIFIED {
-			volumes[row.Id] = v
-		}
+		volumes[row.Id] = affectedVolume{row: row, rest: restState(row, stands)}
 	}
 	return volumes
 }

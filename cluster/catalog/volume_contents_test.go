@@ -9,7 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/affected"
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -128,6 +130,41 @@ func TestAffected_NamesTheFilesThatNobodyCanReadAndNoOther(t *testing.T) {
 			assert.Empty(t, of(messages.ContentState_CONTENT_STATE_UNSPECIFIED, "zeta"))
 		}
 	}
+}
+
+func TestAffected_TheIndexHasTheVolumesThatAFullEvaluationFinds(t *testing.T) {
+	r, away, gone, bad := stricken(t)
+	check := func(want ...uint64) {
+		t.Helper()
+		var evaluated, indexed []uint64
+		for _, row := range r.c.Volumes() {
+			stands := replication.AvailabilityOf(row, func(node string) messages.WorkerState {
+				w, _ := r.c.Worker(node)
+				return w.GetState()
+			})
+			if stands.Lost || stands.Stranded || compaction.Damaged(row) {
+				evaluated = append(evaluated, row.Id)
+			}
+		}
+		for _, row := range r.c.UnreadableVolumes() {
+			indexed = append(indexed, row.Id)
+		}
+		require.Equal(t, evaluated, indexed, "the index differs from the full evaluation")
+		require.Equal(t, want, indexed)
+	}
+	apply := func(cmd *messages.Command) { // without Verify, which refreshes the index
+		r.index++
+		_, err := r.c.Apply(r.index, cmd)
+		require.NoError(t, err)
+	}
+	const healthy, unreachable = messages.WorkerState_HEALTHY, messages.WorkerState_UNREACHABLE
+	check(away, gone, bad)
+	apply(transition("n-1", healthy, unreachable, 6))
+	check(1, away, gone, bad)
+	apply(transition("n-1", unreachable, healthy, 7))
+	check(away, gone, bad)
+	r.mustDo(reopen(1, 1, r.volume(1).CommittedEnd/2)) // a part is lost
+	check(1, away, gone, bad)
 }
 
 func TestAffected_OfAVolumeThatWasLostInPartOnlyThatPartCounts(t *testing.T) {

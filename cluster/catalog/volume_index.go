@@ -11,16 +11,18 @@ import (
 // volumeIndex answers the status without a scan of all volumes. It is derived from the rows at the end of each batch,
 // and is not part of the state: no rule may read it.
 type volumeIndex struct {
-	open   map[uint64]bool
-	byNode inventory.ByNode
-	totals inventory.Totals
-	// states has the workers that totals counts as not healthy. VolumeTotals brings it up to date.
+	open       map[uint64]bool
+	unreadable map[uint64]bool
+	byNode     inventory.ByNode
+	totals     inventory.Totals
+	// states has the workers that totals and unreadable count as not healthy. refreshStates brings it up to date.
 	states map[string]messages.WorkerState
 }
 
 func newVolumeIndex() volumeIndex {
 	return volumeIndex{
-		open: make(map[uint64]bool), byNode: make(inventory.ByNode), states: make(map[string]messages.WorkerState),
+		open: make(map[uint64]bool), unreadable: make(map[uint64]bool), byNode: make(inventory.ByNode),
+		states: make(map[string]messages.WorkerState),
 	}
 }
 
@@ -47,6 +49,11 @@ func (x *volumeIndex) update(v *volume) {
 	} else {
 		delete(x.open, v.row.Id)
 	}
+	if v.share.Unreadable() {
+		x.unreadable[v.row.Id] = true
+	} else {
+		delete(x.unreadable, v.row.Id)
+	}
 	if !slices.EqualFunc(v.nodes, v.row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Node }) {
 		nodes := v.row.Nodes()
 		x.byNode.Move(v.row.Id, v.nodes, nodes)
@@ -57,6 +64,7 @@ func (x *volumeIndex) update(v *volume) {
 func (x *volumeIndex) remove(v *volume) {
 	x.totals.Add(v.share, -1)
 	delete(x.open, v.row.Id)
+	delete(x.unreadable, v.row.Id)
 	x.byNode.Move(v.row.Id, v.nodes, nil)
 }
 
@@ -86,6 +94,12 @@ func (c *Catalog) VolumesOn(nodes ...string) []*messages.VolumeRow {
 	return c.volumeRows(slices.Compact(ids))
 }
 
+// UnreadableVolumes returns the rows of the volumes that are damaged, stranded, or lost in whole or in part, by id.
+func (c *Catalog) UnreadableVolumes() []*messages.VolumeRow {
+	c.refreshStates()
+	return c.volumeRows(slices.Sorted(maps.Keys(c.volumeIndex.unreadable)))
+}
+
 func (c *Catalog) volumeRows(ids []uint64) []*messages.VolumeRow {
 	rows := make([]*messages.VolumeRow, 0, len(ids))
 	for _, id := range ids {
@@ -96,6 +110,12 @@ func (c *Catalog) volumeRows(ids []uint64) []*messages.VolumeRow {
 
 // VolumeTotals returns the sums over all volumes, and the number of volumes on each of the nodes.
 func (c *Catalog) VolumeTotals(nodes []string) *messages.VolumeTotals {
+	c.refreshStates()
+	return c.volumeIndex.totals.Message(nodes, c.volumeIndex.byNode)
+}
+
+// refreshStates updates the volumes of the workers whose state has changed since the last call.
+func (c *Catalog) refreshStates() {
 	x := &c.volumeIndex
 	for node, ids := range x.byNode { // sums: the order does not matter
 		if state := c.workers[node].GetState(); state != x.state(node) {
@@ -107,14 +127,13 @@ func (c *Catalog) VolumeTotals(nodes []string) *messages.VolumeTotals {
 			}
 		}
 	}
-	return x.totals.Message(nodes, x.byNode)
 }
 
 // volumeIndex checks the index against that of a catalog that was just loaded from the same rows.
 func (a *audit) volumeIndex(fresh *Catalog) {
 	have, want := &a.c.volumeIndex, &fresh.volumeIndex
 	if !maps.Equal(have.open, want.open) || !maps.EqualFunc(have.byNode, want.byNode, slices.Equal) ||
-		!sameRow(a.c.VolumeTotals(nil), fresh.VolumeTotals(nil)) {
+		!sameRow(a.c.VolumeTotals(nil), fresh.VolumeTotals(nil)) || !maps.Equal(have.unreadable, want.unreadable) {
 		a.problem("the index or the totals of the volumes differ from the rows")
 	}
 }

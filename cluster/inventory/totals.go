@@ -17,7 +17,11 @@ type Share struct {
 	rawBytes   int64
 	unverified int32 // 0 if it is retiring
 	awaitsScan bool
+	unreadable bool
 }
+
+// Unreadable reports whether the volume is damaged, stranded, or lost in whole or in part.
+func (s Share) Unreadable() bool { return s.unreadable }
 
 // class groups the volumes whose sums are reported together.
 type class struct {
@@ -39,9 +43,11 @@ func ShareOf(row *messages.VolumeRow, state func(node string) messages.WorkerSta
 	if row.State != messages.VolumeState_RETIRING {
 		s.liveBytes, s.unverified = max(0, row.LiveBytes), int32(len(row.Members))-int32(s.class.verified)
 	}
-	switch stands := replication.AvailabilityOf(row, state); {
+	stands, damaged := replication.AvailabilityOf(row, state), compaction.Damaged(row)
+	s.unreadable = damaged || stands.Lost || stands.Stranded
+	switch {
 	case row.LiveBytes <= 0:
-	case compaction.Damaged(row):
+	case damaged:
 		s.class.content = messages.ContentState_CONTENT_DAMAGED
 	case stands.Lost:
 		s.class.content = messages.ContentState_CONTENT_LOST
