@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"bytes"
+	"encoding/json"
 	"log/slog"
 	"sync/atomic"
 	"syscall"
@@ -12,8 +14,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors/runtime"
 	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
+	"tiercel/store/kv"
 	"tiercel/store/kv/lsm"
 	"tiercel/store/snapshot"
 )
@@ -51,6 +56,52 @@ func TestIndex_ARestartContinuesWhereTheIndexEnds(t *testing.T) {
 	require.Equal(t, taken.Index, m.where())
 	m.catchUp()
 	assert.Equal(t, before.StateHash, m.status().StateHash)
+}
+
+// steppingClock is a runtime whose clock advances by one second each time it is read.
+type steppingClock struct {
+	runtime.Runtime
+	now time.Time
+}
+
+func (c *steppingClock) Now() time.Time {
+	c.now = c.now.Add(time.Second)
+	return c.now
+}
+
+func TestIndex_ALongRebuildReportsItsProgress(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	r.sessions(200)
+	m.catchUp()
+	m.snapshot()
+
+	var logged bytes.Buffer
+	clock := &steppingClock{Runtime: m.node.Runtime()}
+	state := loader{
+		cfg: Config{Knows: upgrade.Newest}, rt: clock, log: slog.New(slog.NewJSONHandler(&logged, nil)),
+		indexes: kv.Memory{},
+	}.newest(nil)
+	require.NoError(t, state.err)
+
+	type report struct {
+		Msg           string
+		Percent, Rows int
+	}
+	var last report
+	reports := 0
+	for line := range bytes.Lines(logged.Bytes()) {
+		var next report
+		require.NoError(t, json.Unmarshal(line, &next))
+		require.Equal(t, "building the index from a snapshot", next.Msg)
+		require.Greater(t, next.Percent, last.Percent)
+		require.GreaterOrEqual(t, next.Rows, last.Rows)
+		last, reports = next, reports+1
+	}
+	require.Greater(t, reports, 2, "a long rebuild reports no progress")
+	assert.InDelta(t, int(clock.now.Sub(time.Time{})/progressEvery), reports, 1, "one report for each interval")
+	assert.InDelta(t, 90, last.Percent, 10)
+	assert.Greater(t, last.Rows, state.ix.Len()/2)
 }
 
 func TestIndex_OfAnotherLogIsRebuilt(t *testing.T) {

@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"errors"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -105,6 +106,7 @@ func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
 	case m.from != l.delivered+1 || !l.attached: // the catalog restarted meanwhile
 	case m.err == nil:
 		l.deliver(ctx, toMessages(m.entries))
+		l.reportReplay(ctx)
 	case l.install != nil:
 	case errors.Is(m.err, wal.ErrCompacted) && l.previous >= m.from:
 		l.rebuildIndex(ctx, "the log no longer has the entries after those in the index")
@@ -113,6 +115,22 @@ func (l *Log) onEntriesRead(ctx *runtime.Context, m *entriesRead) {
 		return
 	}
 	l.advanceAll(ctx)
+}
+
+// replayReportEvery is the time between two reports of a replay.
+const replayReportEvery = 5 * time.Second
+
+// reportReplay logs the progress of a long delivery from disk.
+func (l *Log) reportReplay(ctx *runtime.Context) {
+	switch now := ctx.Now(); {
+	case l.delivered >= l.committed:
+		l.replayReportedAt = time.Time{}
+	case l.replayReportedAt.IsZero():
+		l.replayReportedAt = now
+	case now.Sub(l.replayReportedAt) >= replayReportEvery:
+		l.replayReportedAt = now
+		ctx.Log().Info("replaying the log", "applied", l.applied, "committed", l.committed)
+	}
 }
 
 func toMessages(entries []wal.Entry) (out []*messages.LogEntry) {

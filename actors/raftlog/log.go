@@ -72,6 +72,8 @@ type Log struct {
 	rebuilds  int // RebuildIndex requests since the catalog last applied an entry
 	// starting is the catalog's newest report while the state for the RawNode is being read, else nil.
 	starting *messages.CatalogLoaded
+	// replayReportedAt is when the running delivery from disk began or was last reported, else zero.
+	replayReportedAt time.Time
 
 	leading      bool
 	leader       uint64

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -95,6 +96,29 @@ func TestLog_TakesSnapshotsThoughItRestartsOften(t *testing.T) {
 		}
 		assert.Equal(t, want, len(r.members[0].snapshots) > 1, "a snapshot with %d rows", rows)
 	}
+}
+
+func TestLog_OnlyALongReplayReportsItsProgress(t *testing.T) {
+	large := &messages.Command_DeleteFile{
+		DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)},
+	}
+	r := newRig(t, 1, 1, 1)
+	m := r.leader()
+	for range 3 * deliverChunkBytes / model.MaxCommandBytes {
+		m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
+	}
+	last := r.command()
+	replay := func() string {
+		r.logged.Reset()
+		m.reload()
+		r.until("the catalog is not reloaded", func() bool { return !m.applied(last) })
+		r.until("the replay does not end", func() bool { return m.applied(last) })
+		return r.logged.String()
+	}
+	m.node.SlowDisk(replayReportEvery, time.Minute)
+	assert.Regexp(t, fmt.Sprintf(`replaying the log.* applied=\d+ committed=%d`, m.wal.Last()), replay())
+	r.world.Run(time.Minute)
+	assert.NotContains(t, replay(), "replaying")
 }
 
 func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {

@@ -2,7 +2,9 @@ package raftlog
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,6 +35,7 @@ type rig struct {
 	members  []*member
 	meant    map[uint64]string // what anybody applied at an index
 	proposed uint64
+	logged   strings.Builder
 
 	damagedSnapshot uint64 // index of a snapshot that cannot be installed
 }
@@ -91,7 +94,8 @@ func (f actorFunc) Receive(ctx *runtime.Context, msg any) { f(ctx, msg) }
 // hold no log yet.
 func newRig(t *testing.T, seed uint64, n, voters int, tune ...func(*member)) *rig {
 	t.Cleanup(sim.DeterministicRand(seed))
-	r := &rig{t: t, world: sim.NewWorld(seed, sim.Options{}), meant: make(map[uint64]string)}
+	r := &rig{t: t, meant: make(map[uint64]string)}
+	r.world = sim.NewWorld(seed, sim.Options{Log: slog.New(slog.NewTextHandler(&r.logged, nil))})
 	conf := &raftpb.ConfState{}
 	for id := range uint64(voters) {
 		conf.Voters = append(conf.Voters, id+1)
