@@ -43,6 +43,13 @@ func (s *storedIndex) close() {
 	}
 }
 
+// closeIndexes releases the stored indexes at the end of a run.
+func (s *story) closeIndexes() {
+	for _, h := range s.hosts {
+		h.index.close()
+	}
+}
+
 // eagerStore completes each flush immediately, so that what a crash loses does not depend on real time.
 type eagerStore struct{ kv.Store }
 

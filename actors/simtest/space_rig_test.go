@@ -50,6 +50,8 @@ type spaceParams struct {
 	upgrade    bool          // the nodes begin with an older program
 	from       uint32        // the cluster version of that program; 0: the last one without pins
 	backupKeep time.Duration // the setting backup.keep_seconds
+
+	storedIndex bool // see Params.StoredIndex
 }
 
 // spaceWorld is a cluster (site a) with the reference model of its files. Site b has nodes only if there is a link.
@@ -83,7 +85,11 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 	}
 	for i, s := range w.sites() {
 		nodes := [2]int{p.nodes, 1}[i]
-		s.story = newStory(Params{Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace()})
+		s.story = newStory(Params{
+			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(),
+			StoredIndex: p.storedIndex,
+		})
+		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.limited = s.name+"-", 1000*i, false
 		s.both, s.other, s.nodes = w.twoSites, w.sites()[1-i], map[*host]*siteNode{}

@@ -91,11 +91,7 @@ func Run(p Params) Outcome {
 	defer sim.DeterministicRand(p.Seed)()
 	p.Nodes = max(1, p.Nodes)
 	s := newStory(p)
-	defer func() {
-		for _, h := range s.hosts {
-			h.index.close()
-		}
-	}()
+	defer s.closeIndexes()
 	for range p.Nodes {
 		s.addHost()
 	}
