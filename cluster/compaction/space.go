@@ -91,7 +91,8 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
 	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
-		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), DeadShareOf(s.Settings)))
+		(row.State == messages.VolumeState_RETIRING ||
+			pressure.worthCompacting(row, length(row), DeadShareOf(s.Settings)))
 }
 
 // Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
