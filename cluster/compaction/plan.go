@@ -33,8 +33,8 @@ type Choice struct {
 }
 
 // Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
-// A zero dead share means never, and so does a zero size for merging. pressure returns the highest pressure on the disks
-// of a volume.
+// A zero dead share means never, and so does a zero size for merging. pressure returns the highest pressure on the
+// disks of a volume.
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
 ) (choices []Choice, blockers []string) {
