@@ -92,8 +92,10 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 	}
 	w.addLink()
 	if p.releases {
-		w.a.keepPublishing()
-		w.b.keepPublishing()
+		for _, s := range w.sites() {
+			s.keepPublishing()
+			s.keepReading()
+		}
 	}
 	w.a.keepWriting()
 	w.b.keepWriting()
@@ -121,7 +123,7 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 // It plays TIERCEL_LINK_SEEDS seeds from TIERCEL_SEED. Every fourth is played twice and must give the same trace.
 func TestLinkSeeds(t *testing.T) {
 	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_LINK_SEEDS", 6)
-	fired := map[string]int{}
+	fired, withReleases := map[string]int{}, 0
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Logf("replay with: make sim-links SEED=%d LINK_SEEDS=1", seed)
@@ -133,13 +135,19 @@ func TestLinkSeeds(t *testing.T) {
 			for name, k := range w.a.fired {
 				fired[name] += k
 			}
+			if w.params.releases {
+				withReleases++
+			}
 		})
 	}
 	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
+	if withReleases > 1 {
+		assert.NotZero(t, fired["read in a"]+fired["read in b"], "no read of a release has completed")
+	}
 	if n >= 100 {
 		for _, what := range []string{
 			"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice",
-			"release published",
+			"release published", "overtaken read in a", "overtaken read in b",
 		} {
 			assert.NotZero(t, fired[what], "never seen: %s", what)
 		}

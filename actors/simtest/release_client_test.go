@@ -56,7 +56,7 @@ func (c releaseClient) end(o *releaseOp, result string, err error) error {
 	case code == model.CodeNotFound || code == model.CodeConflict || code == model.CodePreconditionFailed:
 		o.ret, o.result = c.ticks, cmp.Or(model.ReasonOf(err), string(code))
 		c.a.count(o.result)
-	case !c.transient(err):
+	case !c.a.transient(err):
 		c.a.violate("%s has failed: %v", o.what, err)
 	}
 	return err
@@ -69,8 +69,8 @@ func (c releaseClient) forget(o *releaseOp, why string) {
 }
 
 // transient reports whether a fault explains an error.
-func (c releaseClient) transient(err error) bool {
-	return c.a.troubled && slices.Contains([]model.Code{
+func (s *site) transient(err error) bool {
+	return s.troubled && slices.Contains([]model.Code{
 		model.CodeUnavailable, model.CodeNoMaster, model.CodeDeadlineExceeded, model.CodeOutcomeUnknown,
 		model.CodeInsufficientReplicas, model.CodeOverloaded,
 	}, model.CodeOf(err))

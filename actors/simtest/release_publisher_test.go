@@ -73,7 +73,7 @@ func (c releaseClient) publishAny() error {
 	from := staged{c.privateDir(), job.files}
 	err := c.stage(from)
 	if err == nil {
-		if err = c.publish(job.name, from, forever); c.transient(err) {
+		if err = c.publish(job.name, from, forever); c.a.transient(err) {
 			return err // the request may still take effect
 		}
 		err = c.listStaged(from)
@@ -109,7 +109,7 @@ func (c releaseClient) publish(name string, from staged, expires time.Duration) 
 			o.result == "release_unreadable": // the model does not know which workers are down
 			c.forget(o, "staging directory ended")
 			return unknown
-		case c.transient(err):
+		case c.a.transient(err):
 			unknown = err
 		case !c.oneIn(3):
 			return unknown

@@ -80,17 +80,17 @@ func (d *download) step(request func() error) (err error) {
 		if err == nil {
 			err = request()
 		}
-		if !d.transient(err) {
+		if !d.a.transient(err) {
 			break
 		}
 		d.n.Sleep(d.n.ctx, time.Second)
 	}
-	name, reason := d.release.Name, model.ReasonOf(err)
+	name := d.release.Name
 	switch {
 	case err == nil:
 	case d.now() < d.leasedUntil:
 		d.a.violate("a leased download of %s breaks: %v", name, err)
-	case reason == model.ReasonNoRelease || reason == "source_changed":
+	case saysDeleted(err):
 		o := d.begin("broken-download "+name, name, func(s *dirState) []string { return s.read(name) })
 		o.call = d.began // the name may have been published again since the deletion
 		_ = d.end(o, model.ReasonNoRelease, nil)
@@ -98,6 +98,11 @@ func (d *download) step(request func() error) (err error) {
 		d.a.violate("a download of %s breaks, and the error does not say that it was deleted: %v", name, err)
 	}
 	return err
+}
+
+// saysDeleted reports whether the error of a read says that its release is gone.
+func saysDeleted(err error) bool {
+	return model.ReasonOf(err) == model.ReasonNoRelease || model.ReasonOf(err) == "source_changed"
 }
 
 func (d *download) list() (files []*messages.ListedFile, _ error) {
@@ -116,7 +121,7 @@ func (d *download) list() (files []*messages.ListedFile, _ error) {
 }
 
 func (d *download) read(f *messages.ListedFile) error {
-	_, body, err := d.getFile(f.Path, d.release.Id)
+	_, body, err := d.n.getFile(f.Path, d.release.Id)
 	if err == nil && !bytes.Equal(body, d.model.payloads[f.Row.Crc32C].body) {
 		d.a.violate("%s of the release %s has other bytes than its listing says", f.Path, d.release.Name)
 	}
@@ -124,13 +129,13 @@ func (d *download) read(f *messages.ListedFile) error {
 }
 
 // getFile reads a file of a release, as a GET does.
-func (c releaseClient) getFile(path, ref string) (from *messages.Release, body []byte, err error) {
-	err = c.service.Read(c.n.ctx, path, ref, func(r *messages.Release, stored string) error {
-		found, err := c.n.edge.Stat(c.n.ctx, clientTenant, stored, true)
+func (n *siteNode) getFile(path, ref string) (from *messages.Release, body []byte, err error) {
+	err = n.releases().Read(n.ctx, path, ref, func(r *messages.Release, stored string) error {
+		found, err := n.edge.Stat(n.ctx, clientTenant, stored, true)
 		if err != nil {
 			return err
 		}
-		content, err := c.n.edge.Content(c.n.ctx, clientTenant, stored, found.Row, 0, found.Row.SizeBytes)
+		content, err := n.edge.Content(n.ctx, clientTenant, stored, found.Row, 0, found.Row.SizeBytes)
 		if err != nil {
 			return err
 		}
@@ -147,7 +152,7 @@ func (c releaseClient) getAny() error {
 	ref, i := c.anyRef(), c.world.Rand().IntN(len(releasePaths))
 	o := c.begin(fmt.Sprint("get ", releasePaths[i], " of ", ref), ref,
 		func(s *dirState) []string { return s.get(ref, i) })
-	r, body, err := c.getFile(c.dir+releasePaths[i], ref)
+	r, body, err := c.n.getFile(c.dir+releasePaths[i], ref)
 	if model.ReasonOf(err) == "source_changed" { // the release was deleted after the response had begun
 		c.forget(o, "get broken")
 		return err
