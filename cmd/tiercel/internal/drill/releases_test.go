@@ -29,6 +29,13 @@ const (
 	shardBytes    = 512 << 10
 	stepBytes     = ranks * shardsPerRank * shardBytes
 	keptSteps     = 3
+	stepEvery     = 500 * time.Millisecond
+
+	// idleBoundSteps limits disk use after the training. A disk may hold the kept steps, and for each kill one whose
+	// lease the loader never received. Compaction leaves up to half as much again.
+	idleBoundSteps = (keptSteps + 2) * 3 / 2
+	// busyBoundSteps adds the steps that are staged, loaded or published during a pass of compaction.
+	busyBoundSteps = idleBoundSteps + 8
 )
 
 // trainingSite is a cluster at which a loader reads checkpoints.
@@ -44,6 +51,7 @@ type training struct {
 	east, west *trainingSite
 	published  atomic.Int64 // the last step
 	stopped    atomic.Bool
+	slowing    atomic.Bool // each step takes longer than the one before
 }
 
 func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *testing.T) {
@@ -85,21 +93,15 @@ func TestReleases_EveryLoadIsOneCompleteStepAtBothSitesWhileNodesAreKilled(t *te
 		d.awaitProgress()
 	}
 
-	// Compaction works in passes, so disk use rises and falls while steps are published.
-	for _, s := range sites {
-		d.await("space that is freed during the training in "+s.name, func() bool {
-			return s.stepsOnDisk() < d.published.Load()*3/4
-		})
+	for range 2 { // the same bound holds after more steps
+		d.awaitBoundedDiskUse()
 	}
 	stop()
-	// A disk may hold the kept steps, and for each kill one whose lease the loader never received. Compaction leaves up
-	// to half as much again.
-	const boundSteps = (keptSteps + 2) * 3 / 2
 	last := d.published.Load()
 	kept := fmt.Sprintf("step-%d step-%d step-%d", last, last-1, last-2)
 	for _, s := range sites {
 		d.await(kept+" in "+s.name, func() bool { return strings.Join(s.releases(), " ") == kept })
-		d.await("bounded disk use in "+s.name, func() bool { return s.stepsOnDisk() <= boundSteps })
+		d.await("bounded disk use in "+s.name, func() bool { return s.stepsOnDisk() <= idleBoundSteps })
 		t.Logf("%s: %d loads; each disk holds %d of %d steps", s.name, s.loads.Load(), s.stepsOnDisk(), last)
 	}
 }
@@ -122,6 +124,25 @@ func (d *training) awaitProgress() {
 	}
 }
 
+// awaitBoundedDiskUse waits for twice busyBoundSteps more steps, and then until each site is within that bound while
+// the training continues. Compaction works in passes, so disk use rises and falls. A pass may take any time on a
+// stalled machine, so the steps slow down during the wait, but they never stop.
+func (d *training) awaitBoundedDiskUse() {
+	d.t.Helper()
+	first := d.published.Load()
+	for i := range int64(2 * busyBoundSteps) {
+		d.await("the next step", func() bool { return d.published.Load() > first+i })
+	}
+	d.slowing.Store(true)
+	defer d.slowing.Store(false)
+	for _, s := range []*trainingSite{d.east, d.west} {
+		d.await("bounded disk use during the training in "+s.name, func() bool {
+			return s.stepsOnDisk() <= busyBoundSteps
+		})
+		d.t.Logf("%s: at most %d of %d steps are on disk", s.name, busyBoundSteps, d.published.Load())
+	}
+}
+
 // shard returns the name and the content of a file of a checkpoint.
 func shard(step int64, rank, i int) (name string, content []byte) {
 	return fmt.Sprintf("__%d_%d.distcp", rank, i),
@@ -129,11 +150,15 @@ func shard(step int64, rank, i int) (name string, content []byte) {
 }
 
 func (d *training) train() {
-	pace := time.NewTicker(500 * time.Millisecond)
+	every, pace := stepEvery, time.NewTicker(stepEvery)
 	defer pace.Stop()
 	for step := int64(1); !d.stopped.Load() && assert.NoError(d.t, d.save(step), "step %d", step); step++ {
 		d.published.Store(step)
 		<-pace.C
+		if every += stepEvery / 4; !d.slowing.Load() {
+			every = stepEvery
+		}
+		pace.Reset(every)
 	}
 }
 
