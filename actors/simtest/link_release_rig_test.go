@@ -170,7 +170,9 @@ func (s *site) releaseState() (state []string) {
 		}
 		return err
 	})
-	require.Len(s.both.t, s.releaseFiles(), 4*(len(state)-1), "files of no release are left in %s", s.name)
+	s.both.until("the leases have ended, and only the files of releases are left in "+s.name, func() bool {
+		return s.master() != nil && len(s.releaseFiles()) == 4*(len(state)-1)
+	})
 	slices.Sort(state[1:])
 	return state
 }

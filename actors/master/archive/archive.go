@@ -204,8 +204,10 @@ func (a *Archive) fail(ctx *runtime.Context, t *task, why string) {
 	if t == a.task {
 		a.task, a.failure = nil, t.what+": "+why
 	} else {
-		a.check, a.checkFailure = a.check.pause(), t.what+": "+why
-		repeated = a.check == nil || a.check.failures > 1
+		a.check = a.check.pause()
+		if repeated = a.check == nil || a.check.failures > 1; repeated {
+			a.checkFailure = t.what + ": " + why
+		}
 	}
 	if repeated && !a.warned {
 		a.warned = true
