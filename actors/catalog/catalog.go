@@ -18,8 +18,7 @@ import (
 type Config struct {
 	// Indexes returns the store of the index for a new user, and ends the use by earlier ones. Nil: in memory.
 	Indexes func() kv.Store
-	// ChunkBytes is how much of a snapshot is collected in one step. Writes are applied between steps, so they wait for
-	// at most one step.
+	// ChunkBytes is how much of a snapshot is collected and written at a time.
 	ChunkBytes int
 	// Loaded, if not nil, is called each time the state machine has been loaded, and with nil before it is closed.
 	// The simulator's checkers use it to inspect the catalog and the voters between messages.

@@ -10,6 +10,7 @@ import (
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"
+	"tiercel/store/vfs"
 )
 
 // The pace of a snapshot. While entries are being applied, it pauses after each step, to leave processor and disk to
@@ -20,6 +21,13 @@ const (
 	busyFor         = 100 * time.Millisecond // after an applied entry
 	fullSpeedChunks = 4                      // a step at full speed collects this many times Config.ChunkBytes
 	reportEvery     = time.Second            // between two SnapshotAdvanced
+)
+
+// A step waits in the mailbox behind all entries that are queued. So it handles one more chunk for each entriesPerChunk
+// that were applied since the previous step, or the log would grow without limit while the catalog is saturated.
+const (
+	entriesPerChunk = 128
+	maxStepChunks   = 128
 )
 
 // snapshotting is a snapshot in progress. It is written and then read back in steps, outside the mailbox, while entries
@@ -35,6 +43,7 @@ type snapshotting struct {
 
 	hurried    bool
 	applied    uint64 // of the catalog after the previous step
+	more       uint64 // chunks that the next step adds to its first
 	busyUntil  time.Time
 	reportedAt time.Time
 }
@@ -84,28 +93,37 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	if !s.paced(began) {
 		bytes *= fullSpeedChunks
 	}
+	more := s.more
 	ctx.Offload(func() any {
-		var pairs []kv.Pair
-		var err error
-		if s.out != nil && s.check == nil {
-			err = kv.Try(func() { pairs = s.walk.Next(bytes) })
-		}
-		switch {
-		case err != nil:
-		case s.out == nil:
-			s.out, err = snapshot.Create(rt.FS(), s.meta)
-		case pairs != nil:
-			err = s.out.WriteChunk(pairs)
-		case s.check == nil:
-			s.walk.Close()
-			if err = s.flushed(); err == nil { // else a restart would find the index too old, and rebuild it
-				s.check, err = snapshot.NewReader(rt.FS(), s.meta.Index, nil), s.out.Finish()
-			}
-		default:
-			s.verified, err = s.check.Next()
+		err := s.advance(rt.FS(), bytes)
+		for ; more > 0 && err == nil && !s.verified; more-- {
+			err = s.advance(rt.FS(), bytes)
 		}
 		return &stepDone{snap: s, began: began, ended: rt.Now(), err: err}
 	})
+}
+
+// advance writes a chunk of about that many bytes, or verifies one.
+func (s *snapshotting) advance(fs vfs.FS, bytes int) (err error) {
+	var pairs []kv.Pair
+	if s.out != nil && s.check == nil {
+		err = kv.Try(func() { pairs = s.walk.Next(bytes) })
+	}
+	switch {
+	case err != nil:
+	case s.out == nil:
+		s.out, err = snapshot.Create(fs, s.meta)
+	case pairs != nil:
+		err = s.out.WriteChunk(pairs)
+	case s.check == nil:
+		s.walk.Close()
+		if err = s.flushed(); err == nil { // else a restart would find the index too old, and rebuild it
+			s.check, err = snapshot.NewReader(fs, s.meta.Index, nil), s.out.Finish()
+		}
+	default:
+		s.verified, err = s.check.Next()
+	}
+	return err
 }
 
 func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
@@ -121,6 +139,7 @@ func (c *Catalog) onStepDone(ctx *runtime.Context, m *stepDone) {
 		s.reportedAt = now
 		ctx.Send(s.to, &messages.SnapshotAdvanced{})
 	}
+	s.more = min((c.cat.Applied()-s.applied)/entriesPerChunk, maxStepChunks)
 	if applied := c.cat.Applied(); applied != s.applied {
 		s.applied, s.busyUntil = applied, now.Add(busyFor)
 	}

@@ -42,6 +42,27 @@ func TestCatalog_ASnapshotPausesOnlyBesideWritesAndUntilItIsHurried(t *testing.T
 	assert.InEpsilon(t, idle, takes(true, true), 0.2, "it does not hurry")
 }
 
+// Each step waits in the mailbox behind the entries that are being applied, so steps of a fixed size would starve.
+func TestCatalog_ASnapshotKeepsPaceWithTheLog(t *testing.T) {
+	ends := func(entries int) bool { // beside ten batches of that many entries
+		r := newRig(t, 1, 0)
+		m := r.members[0]
+		r.sessions(20)
+		m.catchUp()
+		m.node.SlowDisk(10*time.Millisecond, time.Hour)
+		m.ask(&messages.TakeSnapshot{})
+		for range 10 {
+			first := r.last() + 1
+			r.sessions(entries)
+			m.feed(first, r.last())
+			r.world.Run(busyFor / 2)
+		}
+		return m.snapshotEnded()
+	}
+	assert.False(t, ends(1), "it does not pause")
+	assert.True(t, ends(4*entriesPerChunk), "it starves")
+}
+
 // The log asks for no other snapshot before it has the answer.
 func TestCatalog_ASnapshotThatAnInstalledOneOvertakesIsAnswered(t *testing.T) {
 	r := newRig(t, 1, 1)
