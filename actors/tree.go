@@ -33,7 +33,7 @@ type Options struct {
 	ElectionTicks      int
 	SnapshotEveryBytes int64 // of log between two catalog snapshots
 	LogMemoryBytes     int   // of the newest entries of the log in memory
-	SnapshotChunkBytes int   // collected in one step, between writes
+	SnapshotChunkBytes int   // collected and written at a time
 	MaxVolumeBytes     uint64
 	ReserveBytes       uint64 // of the disk kept free of new content
 	CapacityBytes      uint64 // cap on what is used; 0: the whole file system

@@ -96,7 +96,7 @@ func (c *Catalog) nextStep(ctx *runtime.Context, s *snapshotting) {
 	more := s.more
 	ctx.Offload(func() any {
 		err := s.advance(rt.FS(), bytes)
-		for ; more > 0 && err == nil && !s.verified; more-- {
+		for ; more > 0 && err == nil && !s.verified && rt.Now().Sub(began) < reportEvery; more-- {
 			err = s.advance(rt.FS(), bytes)
 		}
 		return &stepDone{snap: s, began: began, ended: rt.Now(), err: err}
