@@ -44,7 +44,7 @@ func TestCatalog_ASnapshotPausesOnlyBesideWritesAndUntilItIsHurried(t *testing.T
 
 // Each step waits in the mailbox behind the entries that are being applied, so steps of a fixed size would starve.
 func TestCatalog_ASnapshotKeepsPaceWithTheLog(t *testing.T) {
-	ends := func(entries int) bool { // beside ten batches of that many entries
+	ends := func(entries int) bool { // within ten batches of that many entries
 		r := newRig(t, 1, 0)
 		m := r.members[0]
 		r.sessions(20)
