@@ -57,6 +57,10 @@ func (g *gaps) add(from, to string) {
 	}
 	g.clock++
 	i := g.after(from)
+	if i < len(g.sorted) && g.sorted[i].from <= from && to <= g.sorted[i].to {
+		g.sorted[i].used = g.clock // it is known, and stays cut
+		return
+	}
 	j := i
 	for ; j < len(g.sorted) && g.sorted[j].from < to; j++ {
 		from, to = min(from, g.sorted[j].from), max(to, g.sorted[j].to)
