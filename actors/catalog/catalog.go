@@ -3,7 +3,6 @@ package catalog
 import (
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/catalog"
@@ -53,6 +52,7 @@ type Catalog struct {
 	term    uint64
 	conf    *raftpb.ConfState // voters at the applied index
 	syncing bool              // just loaded: the log may still send entries for the previous state
+	backlog backlog
 	waiting []waitingLookup
 	snap    *snapshotting
 	fetch   *fetching
@@ -102,7 +102,6 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 	}
 }
 
-// handle has one line for each kind of message.
 func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
@@ -112,6 +111,7 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	case *loaded:
 		c.onLoaded(ctx, m)
 	case *messages.AttachCatalog:
+		c.drain(ctx)
 		c.onAttach(ctx)
 	case *messages.ApplyEntries:
 		c.onApply(ctx, m)
@@ -128,6 +128,7 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	case stepDue:
 		c.nextStep(ctx, m.snap)
 	case *messages.InstallSnapshot:
+		c.drain(ctx)
 		c.onInstallSnapshot(ctx, m)
 	case fetchDue:
 		c.onFetchDue(ctx, m)
@@ -146,85 +147,4 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 		c.unload()
 		c.cfg.Indexes() // ends offloaded work on the index: a build, or a wait for a full disk
 	}
-}
-
-// onApply applies entries in order. It skips entries that are already applied, which a restarted log may send again.
-func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
-	if c.cat == nil {
-		return // still loading; the log resends after CatalogLoaded
-	}
-	done := &messages.CommandsApplied{}
-	c.cat.Begin()
-	for _, e := range m.Entries {
-		if e.Index <= c.cat.Applied() {
-			continue
-		}
-		if e.Index != c.cat.Applied()+1 {
-			c.endBatch()
-			if c.syncing {
-				return // the log will resend from the applied index that we reported
-			}
-			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "apply", "entry %d came after %d", e.Index,
-				c.cat.Applied()))
-			return
-		}
-		outcome, err := c.applyOne(ctx, e)
-		if err != nil {
-			c.cat.End()
-			c.fail(ctx, err)
-			return
-		}
-		c.syncing = false
-		c.term = e.Term
-		if outcome != nil {
-			done.Outcomes = append(done.Outcomes, outcome)
-		}
-	}
-	c.endBatch()
-	if c.logMembersChanged || len(c.registrations) > 0 {
-		c.registered(ctx)
-	}
-	ctx.Reply(&messages.EntriesApplied{Applied: c.cat.Applied()})
-	if len(done.Outcomes) > 0 {
-		done.Applied = c.cat.Applied()
-		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
-	}
-	c.answerWaiting(ctx)
-}
-
-func (c *Catalog) endBatch() {
-	c.cat.End()
-	c.cfg.Direct.publish(c.cat)
-}
-
-// applyOne applies one entry. The outcome is nil unless this node proposed the command and expects a reply.
-func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*messages.CommitOutcome, error) {
-	if e.Kind != raftNormal || len(e.Data) == 0 {
-		// Raft's own entries change nothing but the voters and the applied index.
-		conf, err := logconf.Fold(c.conf, e.Index, raftpb.EntryType(e.Kind), e.Data, c.cfg.Takeover)
-		if err != nil {
-			return nil, err
-		}
-		c.setConf(conf)
-		return nil, c.cat.Advance(e.Index)
-	}
-	cmd := e.Decoded
-	if cmd == nil {
-		cmd = &messages.Command{}
-		if err := proto.Unmarshal(e.Data, cmd); err != nil {
-			return nil, model.Errorf(model.CodeCorrupt, "apply", "entry %d is not a command: %w", e.Index, err)
-		}
-	}
-	result, err := c.cat.Apply(e.Index, cmd)
-	if err != nil {
-		return nil, err
-	}
-	c.logMembersChanged = c.logMembersChanged || changesLogMembers(cmd)
-	if r := cmd.GetRegisterWorker(); r != nil && result.GetCode() == "" {
-		c.registrations = append(c.registrations, r.Node)
-	}
-	if cmd.Proposal == 0 || cmd.Origin != string(ctx.Runtime().Node()) {
-		return nil, nil
-	}
-	return &messages.CommitOutcome{Proposal: cmd.Proposal, Result: result, Index: e.Index}, nil
 }

@@ -252,3 +252,29 @@ func TestCatalog_AfterARestartItIsFedFromItsSnapshotWhateverTheLogStillSends(t *
 	r.until("it is not fed", func() bool { _, ok := answer[*messages.LookupReply](m); return ok })
 	assert.Equal(t, before.StateHash, m.status().StateHash)
 }
+
+func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
+	for _, perMessage := range []uint64{10, 4 * turnEntries} {
+		r := newRig(t, 1, 0)
+		m := r.members[0]
+		m.catchUp()
+		before := r.last()
+		r.sessions(4 * turnEntries)
+		for from := before + 1; from <= r.last(); from += perMessage {
+			m.feed(from, min(from+perMessage-1, r.last()))
+		}
+		assert.LessOrEqual(t, m.status().Applied, before+turnEntries, "a lookup has waited for the backlog")
+		r.until("the backlog is not applied", func() bool { return m.status().Applied == r.last() })
+	}
+}
+
+// A restarted log checks the catalog's position once, so no entry of its predecessor may be applied afterwards.
+func TestCatalog_ReportsItsPositionAfterTheBacklog(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	first := r.last() + 1
+	r.sessions(4 * turnEntries)
+	m.feed(first, r.last())
+	assert.Equal(t, r.last(), m.where(), "entries were left")
+}

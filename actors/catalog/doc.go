@@ -8,5 +8,5 @@
 // or above the applied index it asks for; a snapshot counts only after it was
 // read back and verified.
 //
-// Read first: catalog.go (messages), load.go (recovery), snapshot.go.
+// Read first: catalog.go (messages), apply.go, load.go (recovery), snapshot.go.
 package catalog

@@ -60,7 +60,7 @@ func (c *Catalog) unload() {
 	if c.cat != nil && c.cfg.Loaded != nil {
 		c.cfg.Loaded(nil, nil)
 	}
-	c.cat, c.ix, c.fetch = nil, nil, nil
+	c.cat, c.ix, c.fetch, c.backlog.entries = nil, nil, nil, nil
 }
 
 func (c *Catalog) onRebuildIndex(ctx *runtime.Context, m *messages.RebuildIndex) {

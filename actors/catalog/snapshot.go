@@ -23,8 +23,8 @@ const (
 	reportEvery     = time.Second            // between two SnapshotAdvanced
 )
 
-// A step waits in the mailbox behind all entries that are queued. So it handles one more chunk for each entriesPerChunk
-// that were applied since the previous step, or the log would grow without limit while the catalog is saturated.
+// A step handles one more chunk for each entriesPerChunk that were applied since the previous step. So the log grows by
+// a bounded share of the catalog during a snapshot, however fast entries are applied.
 const (
 	entriesPerChunk = 128
 	maxStepChunks   = 128

@@ -99,12 +99,12 @@ func TestDirect_ShowsABatchBeforeItIsReported(t *testing.T) {
 	m, _ := withHookedStore(t)
 	host := m.node.Runtime().(runtime.Host)
 	var shown []uint64
-	log, _ := host.System().ProcessRegistry.Add(instantReceiver(func() {
+	host.System().ProcessRegistry.Remove(host.Local(messages.LogPath))
+	host.System().ProcessRegistry.Add(instantReceiver(func() {
 		shown = append(shown, m.direct.Stat(statOfNothing).GetApplied())
-	}), "instant")
+	}), messages.LogPath)
 	m.rig.sessions(1)
-	apply := &messages.ApplyEntries{Term: 2, Entries: m.rig.entries}
-	host.System().Root.RequestWithCustomSender(host.Local(messages.CatalogPath), apply, log)
+	m.feed(m.rig.last(), m.rig.last())
 	m.rig.until("it does not apply", func() bool { return len(shown) > 0 })
 	require.Equal(t, []uint64{m.rig.last()}, shown, "a lookup misses an acknowledged write")
 }

@@ -1,0 +1,131 @@
+package catalog
+
+import (
+	"math"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/logconf"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// turnEntries is how many entries are applied before the other messages in the mailbox get their turn. So a listing, a
+// status or a piece of a snapshot does not wait for the backlog of a saturated catalog.
+const turnEntries = 256
+
+// backlog has the entries that the log has delivered and that are not applied yet. The log's window limits it.
+type backlog struct {
+	entries []*messages.LogEntry
+	turn    int // entries of the current turn; at turnEntries, an empty ApplyEntries from this actor begins the next
+}
+
+func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
+	b := &c.backlog
+	if len(m.Entries) == 0 {
+		b.turn = 0
+	}
+	if c.cat == nil {
+		return // still loading; the log resends after CatalogLoaded
+	}
+	b.entries = append(b.entries, m.Entries...)
+	n := c.applyBacklog(ctx, turnEntries-b.turn)
+	if b.turn += n; n > 0 && b.turn == turnEntries {
+		ctx.Send(ctx.Self(), &messages.ApplyEntries{})
+	}
+}
+
+// drain applies the whole backlog. The log expects that before an answer about the catalog's position.
+func (c *Catalog) drain(ctx *runtime.Context) { c.applyBacklog(ctx, math.MaxInt) }
+
+// applyBacklog applies at most that many entries in one batch, and returns their number.
+func (c *Catalog) applyBacklog(ctx *runtime.Context, most int) int {
+	b := &c.backlog
+	n := min(most, len(b.entries))
+	if n == 0 || c.ended {
+		return 0
+	}
+	batch := b.entries[:n]
+	b.entries = b.entries[n:]
+	c.applyBatch(ctx, batch)
+	clear(batch) // frees the commands
+	return n
+}
+
+// applyBatch applies entries in order. It skips entries that are already applied, which a restarted log may send again.
+func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry) {
+	done := &messages.CommandsApplied{}
+	c.cat.Begin()
+	for _, e := range entries {
+		next := c.cat.Applied() + 1
+		if e.Index < next || e.Index > next && c.syncing { // the log resends from the applied index that we reported
+			continue
+		}
+		if e.Index > next {
+			c.endBatch()
+			c.ended = true
+			ctx.Runtime().Halt(model.Errorf(model.CodeInternal, "apply", "entry %d came after %d", e.Index, next-1))
+			return
+		}
+		outcome, err := c.applyOne(ctx, e)
+		if err != nil {
+			c.cat.End()
+			c.fail(ctx, err)
+			return
+		}
+		c.syncing = false
+		c.term = e.Term
+		if outcome != nil {
+			done.Outcomes = append(done.Outcomes, outcome)
+		}
+	}
+	c.endBatch()
+	if c.logMembersChanged || len(c.registrations) > 0 {
+		c.registered(ctx)
+	}
+	ctx.Send(ctx.Runtime().Local(messages.LogPath), &messages.EntriesApplied{Applied: c.cat.Applied()})
+	if len(done.Outcomes) > 0 {
+		done.Applied = c.cat.Applied()
+		ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), done)
+	}
+	c.answerWaiting(ctx)
+}
+
+func (c *Catalog) endBatch() {
+	c.cat.End()
+	c.cfg.Direct.publish(c.cat)
+}
+
+// applyOne applies one entry. The outcome is nil unless this node proposed the command and expects a reply.
+func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*messages.CommitOutcome, error) {
+	if e.Kind != raftNormal || len(e.Data) == 0 {
+		// Raft's own entries change nothing but the voters and the applied index.
+		conf, err := logconf.Fold(c.conf, e.Index, raftpb.EntryType(e.Kind), e.Data, c.cfg.Takeover)
+		if err != nil {
+			return nil, err
+		}
+		c.setConf(conf)
+		return nil, c.cat.Advance(e.Index)
+	}
+	cmd := e.Decoded
+	if cmd == nil {
+		cmd = &messages.Command{}
+		if err := proto.Unmarshal(e.Data, cmd); err != nil {
+			return nil, model.Errorf(model.CodeCorrupt, "apply", "entry %d is not a command: %w", e.Index, err)
+		}
+	}
+	result, err := c.cat.Apply(e.Index, cmd)
+	if err != nil {
+		return nil, err
+	}
+	c.logMembersChanged = c.logMembersChanged || changesLogMembers(cmd)
+	if r := cmd.GetRegisterWorker(); r != nil && result.GetCode() == "" {
+		c.registrations = append(c.registrations, r.Node)
+	}
+	if cmd.Proposal == 0 || cmd.Origin != string(ctx.Runtime().Node()) {
+		return nil, nil
+	}
+	return &messages.CommitOutcome{Proposal: cmd.Proposal, Result: result, Index: e.Index}, nil
+}
