@@ -3,35 +3,55 @@ package main
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math/bits"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"syscall"
 	"time"
 )
 
-// growthBatch files travel in one request.
-const growthBatch = 1000
+const (
+	growthBatch    = 1000    // files in one request
+	referenceFiles = 100_000 // of the server to which each size is compared
+	growthRounds   = 10      // in which the two take turns
+)
 
 // growth fills the catalog of one server in steps, and measures the same things at each size.
 type growth struct {
 	out    io.Writer
 	server *server
-	random bool
-	files  uint64 // stored so far
-	puts   uint64 // single files, which have their own names
+	stored
+}
+
+// stored describes the files of a server. With --keep it is saved beside the data directory.
+type stored struct {
+	Random bool
+	Files  uint64 // of batches
+	Puts   uint64 // single files, which have their own names
 }
 
 func growthCommand(w io.Writer, arguments []string) error {
 	var r rig
 	g, flags := &growth{out: w}, r.flags("growth")
 	most := flags.Uint64("files", 10_000_000, "of the last step; each needs about 600 bytes of disk")
-	flags.BoolVar(&g.random, "random", false, "random names instead of ascending ones")
+	flags.BoolVar(&g.Random, "random", false, "random names instead of ascending ones")
 	deletions := flags.Uint64("delete", 0, "then delete that many of the first files, and time listings")
 	cache := flags.String("index-cache", "", "of the server; empty: its default")
+	keep := flags.String("keep", "", "`directory` that keeps the files; a later run continues with them")
+	offline := flags.Bool("offline", false, "then time fsck, and a recovery after the loss of the log")
 	if err := parse(flags, arguments, "files"); err != nil {
 		return err
+	}
+	if *deletions > 0 && *keep != "" {
+		return fmt.Errorf("%w: a later run could not continue after --delete, so leave out --keep", errUsage)
 	}
 	var extra []string
 	if *cache != "" {
@@ -39,18 +59,84 @@ func growthCommand(w io.Writer, arguments []string) error {
 	}
 	fmt.Fprintf(w, "%s\n| files | CPU µs: a file of a batch | a PUT | a GET | a listing page | peak MiB | disk MiB | "+
 		"restart after a kill, s |\n|--:|--:|--:|--:|--:|--:|--:|--:|\n", machine())
-	return r.withServer(func(s *server) error {
+	run := func(s *server) error {
 		g.server = s
-		for files := uint64(100_000); g.files+growthBatch <= *most; files *= 10 {
-			if err := g.step(min(files, *most)); err != nil {
-				return err
-			}
+		err := g.grow(*most, func(fn func(*server) error) error { return r.withServer(fn, extra...) })
+		if err == nil && *offline {
+			err = g.offline()
 		}
-		if *deletions == 0 {
-			return nil
+		if err == nil && *deletions > 0 {
+			err = g.listAfterDeletes(min(*deletions, g.Files))
 		}
-		return g.listAfterDeletes(min(*deletions, g.files))
-	}, extra...)
+		return err
+	}
+	if *keep != "" {
+		return r.withServerIn(*keep, run, extra...)
+	}
+	return r.withServer(run, extra...)
+}
+
+// grow measures each power of ten that the server has not reached yet, and the last size.
+func (g *growth) grow(most uint64, withReference func(func(*server) error) error) error {
+	name := filepath.Join(g.server.dir, "growth.json")
+	if saved, err := os.ReadFile(name); err == nil {
+		if err := json.Unmarshal(saved, &g.stored); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	for files := uint64(referenceFiles); ; files *= 10 {
+		if files <= g.Files && files < most {
+			continue
+		}
+		err := withReference(func(s *server) error {
+			return g.step(min(files, most), &growth{server: s, stored: stored{Random: g.Random}})
+		})
+		saved, _ := json.Marshal(g.stored) // cannot fail
+		if err = errors.Join(err, os.WriteFile(name, saved, 0o600)); err != nil || files >= most {
+			return err
+		}
+	}
+}
+
+// offline times fsck and recover, and reads files from the recovered node. It first removes the log, the snapshots and
+// the index, so that the catalog comes from the archive.
+func (g *growth) offline() error {
+	timed := func(arguments ...string) error {
+		cmd, begin := exec.Command(g.server.command[0], append(arguments, "--data-dir", g.server.data)...), time.Now()
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", arguments[0], err, out)
+		}
+		usage, _ := cmd.ProcessState.SysUsage().(*syscall.Rusage)
+		_, err := fmt.Fprintf(g.out, "\n%s: %.0f s, peak %d MiB\n", arguments[0], time.Since(begin).Seconds(),
+			usage.Maxrss>>10) // KiB on Linux
+		return err
+	}
+	err := g.server.stop()
+	if err == nil {
+		err = timed("fsck", "--quiet")
+	}
+	for _, lost := range []string{"log", "snapshots", "index"} {
+		if err == nil {
+			err = os.RemoveAll(filepath.Join(g.server.data, lost))
+		}
+	}
+	if err == nil {
+		err = timed("recover", "--yes")
+	}
+	if err == nil {
+		err = g.restart()
+		fmt.Fprintf(g.out, "\nthe first start after it: %.0f s\n", g.server.started.Seconds())
+	}
+	return err
+}
+
+// restart starts the stopped server, and reads a sample of its files.
+func (g *growth) restart() error {
+	err := g.server.start()
+	if err == nil {
+		_, err = loop{addr: g.server.http, connections: 16, count: 25_000, op: g.get}.runWithoutFailures()
+	}
+	return err
 }
 
 // listAfterDeletes deletes files, and times the first page of their directory without waiting for the server to settle.
@@ -84,48 +170,87 @@ func (g *growth) listAfterDeletes(count uint64) error {
 
 // appendPath appends the path of file n.
 func (g *growth) appendPath(b []byte, n uint64) []byte {
-	if g.random {
+	if g.Random {
 		n = bits.ReverseBytes64(n*0x9e3779b97f4a7c15) * 0xc2b2ae3d27d4eb4f // a permutation
 	}
 	return fmt.Appendf(b, "/bench/growth/%016x", n)
 }
 
-// step stores files up to a total, kills and restarts the server, and prints a row.
-func (g *growth) step(total uint64) error {
-	const samples, singleFiles = 50_000, 1 << 40
-	first, batches := g.files/growthBatch, (total-g.files)/growthBatch
-	g.files += batches * growthBatch
-	loops := []loop{
-		{connections: 4, first: first, count: batches, op: g.putBatch},
-		{connections: 64, first: singleFiles + g.puts, count: samples, op: g.put},
-		{connections: 64, count: samples, op: g.get},
-		{connections: 4, count: samples / 10, op: g.list},
+// fill returns the loop that stores files up to a total.
+func (g *growth) fill(total uint64) loop {
+	first, batches := g.Files/growthBatch, (max(total, g.Files)-g.Files)/growthBatch
+	g.Files += batches * growthBatch
+	return loop{connections: 4, first: first, count: batches, op: g.putBatch}
+}
+
+// growthWork has the requests that both servers get. Each call returns the next ones of its kind.
+var growthWork = []func(g *growth) loop{
+	func(g *growth) loop {
+		const count, singleFiles = 5000, 1 << 40
+		g.Puts += count
+		return loop{connections: 64, first: singleFiles + g.Puts - count, count: count, op: g.put}
+	},
+	func(g *growth) loop { return loop{connections: 64, first: rand.Uint64(), count: 20_000, op: g.get} },
+	func(g *growth) loop { return loop{connections: 4, first: rand.Uint64(), count: 2000, op: g.list} },
+}
+
+// inTurns runs rounds of work on the servers in turn, and waits until they are idle. For each it returns the processor
+// time of an operation in µs. peak is the memory of the first.
+func inTurns(rounds int, work func(*growth) loop, all ...*growth) (cpu []float64, peak int64, err error) {
+	before, operations := make([]used, len(all)), make([]uint64, len(all))
+	for round := range rounds {
+		for i, g := range all {
+			l := work(g)
+			if l.addr = g.server.http; round == 0 {
+				before[i], err = loop{server: &g.server.process}.usage(true)
+			}
+			if operations[i] += l.count; err == nil && l.count > 0 {
+				_, err = l.runWithoutFailures()
+			}
+			if err != nil {
+				return nil, 0, err
+			}
+		}
 	}
-	g.puts += samples
-	row, peak := fmt.Sprintf("| %d |", g.files), int64(0)
-	for i, l := range loops {
-		l.addr, l.server = g.server.http, &g.server.process
-		m, err := l.runWithoutFailures()
+	cpu = make([]float64, len(all))
+	for i, g := range slices.Backward(all) {
+		after, err := loop{server: &g.server.process}.settle()
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
-		later, err := l.settle()
-		if err != nil {
-			return err
+		if peak = after.peak; operations[i] > 0 {
+			cpu[i] = float64((after.server - before[i].server).Microseconds()) / float64(operations[i])
 		}
-		cpu := float64((m.ServerCPU + later.server).Microseconds()) / float64(m.Operations)
-		if i == 0 {
-			cpu /= growthBatch
+	}
+	return cpu, peak, nil
+}
+
+// step stores files up to a total, compares requests with those to a small server, kills and restarts the server, and
+// prints a row.
+func (g *growth) step(total uint64, reference *growth) error {
+	_, _, err := inTurns(1, func(g *growth) loop { return g.fill(min(total, referenceFiles)) }, reference)
+	if err != nil {
+		return err
+	}
+	cpu, peak, err := inTurns(1, func(g *growth) loop { return g.fill(total) }, g)
+	if err != nil {
+		return err
+	}
+	row := fmt.Sprintf("| %d | %.0f |", g.Files, cpu[0]/growthBatch)
+	for _, work := range growthWork {
+		var most int64
+		for _, rounds := range []int{1, growthRounds} { // the first warms up
+			if cpu, most, err = inTurns(rounds, work, g, reference); err != nil {
+				return err
+			}
+			peak = max(peak, most)
 		}
-		row, peak = row+fmt.Sprintf(" %.0f |", cpu), max(peak, later.peak)
+		row += fmt.Sprintf(" %.0f (× %.1f) |", cpu[0], cpu[0]/cpu[1])
 	}
 	g.server.child.Kill()
 	disk, _, err := diskUsage(g.server.data)
 	if err == nil {
-		err = g.server.start()
-	}
-	if err == nil {
-		_, err = loop{addr: g.server.http, connections: 16, count: samples / 2, op: g.get}.runWithoutFailures()
+		err = g.restart()
 	}
 	if err == nil {
 		_, err = fmt.Fprintf(g.out, "%s %d | %d | %.1f |\n", row, peak>>20, disk>>20, g.server.started.Seconds())
@@ -133,19 +258,19 @@ func (g *growth) step(total uint64) error {
 	return err
 }
 
-// settle waits until the server is idle, and returns what it has used meanwhile. Compactions and snapshots thus count
+// settle waits until the server is idle, and returns what it has used so far. Compactions and snapshots thus count
 // for the work that has caused them.
 func (l loop) settle() (used, error) {
 	const period = 500 * time.Millisecond
-	first, err := l.usage(false)
-	for before, left := first, 10*time.Minute; err == nil; left -= period {
+	before, err := l.usage(false)
+	for left := 10 * time.Minute; err == nil; left -= period {
 		if left <= 0 {
 			return used{}, errors.New("the server is still busy after ten minutes; see 'tiercel jobs'")
 		}
 		time.Sleep(period)
 		var now used
 		if now, err = l.usage(false); now.server-before.server <= period/20 {
-			return used{server: before.server - first.server, peak: now.peak}, err
+			return used{server: before.server, peak: now.peak}, err
 		}
 		before = now
 	}
@@ -185,7 +310,7 @@ func (g *growth) remove(w *worker, n uint64) (int64, string) {
 
 // get reads a random file of the batches, and compares its content.
 func (g *growth) get(w *worker, _ uint64) (int64, string) {
-	n := w.random.Uint64N(g.files)
+	n := w.random.Uint64N(g.Files)
 	a, err := w.conn.do(request{method: "GET", path: string(g.appendPath([]byte(filesRoute), n))})
 	if code := failure(a, err, 200); code != "" ||
 		base64.StdEncoding.EncodeToString(a.body) == string(appendContent(nil, n)) {
@@ -196,10 +321,10 @@ func (g *growth) get(w *worker, _ uint64) (int64, string) {
 
 // list reads a page of 100 files near a random one.
 func (g *growth) list(w *worker, n uint64) (int64, string) {
-	path := g.appendPath([]byte(filesRoute+"?limit=100&prefix="), w.random.Uint64N(g.files))
+	path := g.appendPath([]byte(filesRoute+"?limit=100&prefix="), w.random.Uint64N(g.Files))
 	cut := 2 // hexadecimal digits
-	if g.random {
-		cut = 16 - (bits.Len64(g.files/200)-1)/4
+	if g.Random {
+		cut = 16 - (bits.Len64(g.Files/200)-1)/4
 	}
 	return fetch(string(path[:len(path)-cut]))(w, n)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -36,26 +37,29 @@ func inDirectory(parent string, fn func(dir string) error) error {
 
 // withServer runs fn with a new server that has the given extra flags.
 func (r *rig) withServer(fn func(s *server) error, flags ...string) error {
-	return inDirectory(r.dataDir, func(dir string) error {
-		pprof, err := freeAddress()
-		if err != nil {
-			return err
-		}
-		s := &server{dir: dir, data: filepath.Join(dir, "data"), pprof: pprof}
-		s.command = append([]string{
-			r.binary, "server", "--data-dir", s.data, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
-			"--log-level", "warn", "--pprof", pprof,
-		}, flags...)
-		// The workloads request tiers explicitly, which needs a licence. Old binaries cannot issue one and need none.
-		if license := filepath.Join(dir, "license.txt"); procs.IssueLicense(r.binary, "enterprise", license) == nil {
-			s.command = append(s.command, "--license", license)
-		}
-		if err := s.start(); err != nil {
-			return err
-		}
-		err = fn(s)
-		return errors.Join(err, s.stop())
-	})
+	return inDirectory(r.dataDir, func(dir string) error { return r.withServerIn(dir, fn, flags...) })
+}
+
+// withServerIn is withServer in a given directory, which it leaves there.
+func (r *rig) withServerIn(dir string, fn func(s *server) error, flags ...string) error {
+	pprof, err := freeAddress()
+	if err = cmp.Or(err, os.MkdirAll(dir, 0o750)); err != nil {
+		return err
+	}
+	s := &server{dir: dir, data: filepath.Join(dir, "data"), pprof: pprof}
+	s.command = append([]string{
+		r.binary, "server", "--data-dir", s.data, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
+		"--log-level", "warn", "--pprof", pprof,
+	}, flags...)
+	// The workloads request tiers explicitly, which needs a licence. Old binaries cannot issue one and need none.
+	if license := filepath.Join(dir, "license.txt"); procs.IssueLicense(r.binary, "enterprise", license) == nil {
+		s.command = append(s.command, "--license", license)
+	}
+	if err := s.start(); err != nil {
+		return err
+	}
+	err = fn(s)
+	return errors.Join(err, s.stop())
 }
 
 // server is a child process that prints a ready line.
@@ -70,7 +74,7 @@ type server struct {
 }
 
 // readyTimeout is how long a server may take to load or save a large catalog.
-const readyTimeout = 5 * time.Minute
+const readyTimeout = 30 * time.Minute
 
 // start starts or restarts the server, and waits until it is ready.
 func (s *server) start() (err error) {

@@ -27,6 +27,7 @@ type VolumesResult struct {
 	Workers, Volumes int
 
 	Failover    time.Duration // virtual, from the master's crash until the workers hear that the next one is ready
+	FailoverCPU time.Duration // of all voters meanwhile
 	Takeover    time.Duration // of all voters, in the first seconds after the crash
 	LongestTurn time.Duration // of any actor meanwhile
 	Idle        float64       // share of one core, for all actors of the master's node
@@ -137,7 +138,7 @@ func (c *cluster) failOver(r *VolumesResult) error {
 	if !c.world.RunUntil(func() bool { return c.swarm.master != old }, time.Minute) {
 		return errors.New("no new master was ready within a virtual minute")
 	}
-	r.Failover = c.world.Elapsed() - from
+	r.Failover, r.FailoverCPU = c.world.Elapsed()-from, c.meter.totalTime()
 	c.world.Run(5 * time.Second)
 	r.Takeover, r.LongestTurn = c.meter.totalTime(), c.meter.longest
 	return nil
@@ -227,11 +228,11 @@ func RunRepair(o Options, copies int) (took time.Duration, err error) {
 // String returns the result as a row below VolumesHead.
 func (r VolumesResult) String() string {
 	ms := func(d time.Duration) string { return fmt.Sprintf("%.1f ms", d.Seconds()*1000) }
-	return fmt.Sprintf("| %d | %d | %.1f %% (%.1f %%) | %s, %d kB | %s | %s (%s) | %d |", r.Workers, r.Volumes,
-		100*r.Idle, 100*r.IdleRepair, ms(r.Status), r.StatusBytes/1000, ms(r.Failover), ms(r.Takeover),
-		ms(r.LongestTurn), r.Oversize)
+	return fmt.Sprintf("| %d | %d | %.1f %% (%.1f %%) | %s, %d kB | %s, %s | %s (%s) | %d |", r.Workers, r.Volumes,
+		100*r.Idle, 100*r.IdleRepair, ms(r.Status), r.StatusBytes/1000, ms(r.Failover), ms(r.FailoverCPU),
+		ms(r.Takeover), ms(r.LongestTurn), r.Oversize)
 }
 
 // VolumesHead is the head of a table of VolumesResults.
 const VolumesHead = "| workers | volumes | idle master, of a core (repair) | status, CPU and size | failover, " +
-	"virtual | takeover, CPU (longest turn) | oversize messages |\n|--:|--:|--:|--:|--:|--:|--:|"
+	"virtual and CPU | takeover, CPU (longest turn) | oversize messages |\n|--:|--:|--:|--:|--:|--:|--:|"
