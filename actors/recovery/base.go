@@ -56,7 +56,7 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 		consider("the log of "+d.name, d.fromLog(s.scratch), nil)
 	}
 	for _, c := range archive.Candidates(s.sorted()) {
-		if best.before(c.Generation, c.Reaches) && s.interrupted() == nil {
+		if best.before(c.Generation, c.Reaches) {
 			b, err := s.fromCheckpoint(c.Item)
 			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
 		}
@@ -73,6 +73,7 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 	fs, offset := s.dirs[0].dir.FS, uint64(0)
 	for ; c.Part < c.Of; c.Part++ {
+		s.scratch.Poll()
 		body, err := s.read(c)
 		if err == nil {
 			err = snapshot.WritePiece(fs, c.Index, offset, body)
@@ -82,7 +83,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 		}
 		offset += uint64(len(body))
 	}
-	b, err := load(op, s.scratch, interruptible(s, snapshot.LoadPieces), fs, c.Index)
+	b, err := load(op, s.scratch, snapshot.LoadPieces, fs, c.Index)
 	if err == nil && b.generation() != c.Generation {
 		return nil, model.Errorf(model.CodeCorrupt, op, "it is of generation %d, not %d", b.generation(), c.Generation)
 	}
@@ -90,7 +91,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 }
 
 func (s *sources) fromBackup(file Dir) (*base, error) {
-	b, err := load(s.op, s.scratch, interruptible(s, snapshot.LoadFile), file.FS, file.Name)
+	b, err := load(s.op, s.scratch, snapshot.LoadFile, file.FS, file.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -139,13 +140,6 @@ func newestSnapshot(op string, scratch *lsm.Scratch, fs vfs.FS) (b *base, err er
 // loader is one of the functions of package snapshot that read a snapshot.
 type loader[Name any] = func(vfs.FS, Name, func([]kv.Pair) error) (snapshot.Meta, error)
 
-// interruptible returns a loader that fails when the recovery is interrupted.
-func interruptible[Name any](s *sources, read loader[Name]) loader[Name] {
-	return func(fs vfs.FS, name Name, fn func([]kv.Pair) error) (snapshot.Meta, error) {
-		return read(fs, name, func(pairs []kv.Pair) error { return cmp.Or(fn(pairs), s.interrupted()) })
-	}
-}
-
 // load reads a snapshot, and verifies the hash of its state.
 func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.FS, name Name) (*base, error) {
 	b := &base{op: op, ix: scratch.NewIndex()}
@@ -170,9 +164,6 @@ func (s *sources) replay(b *base) error {
 	var damaged archive.Item // the unreadable segment that reaches furthest
 	var damage error
 	for len(segments) > 0 {
-		if err := s.interrupted(); err != nil {
-			return err
-		}
 		item := segments[0]
 		segment, err := s.segment(item, b.cat.Cluster().GetClusterId())
 		if err != nil { // the segments that it was merged from may still exist

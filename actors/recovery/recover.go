@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"cmp"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -111,7 +110,7 @@ func (s *sources) recover(opt Options) error {
 	}
 	report := &s.report
 	base, err := s.base(opt.Backup)
-	if err = cmp.Or(s.interrupted(), err); err != nil { // after an interrupt, base may not be the best one
+	if err != nil {
 		return err
 	}
 	report.Checkpoint, report.JournalTo, report.LastWritten = base.from, base.cat.Applied(), base.written
@@ -123,6 +122,10 @@ func (s *sources) recover(opt Options) error {
 	}
 	if err := base.checkHold(); err != nil && !opt.RaiseVersion {
 		return err
+	}
+	if opt.Apply {
+		s.scratch.Poll()
+		s.scratch.Stop = nil // the directories may change from here on
 	}
 	if opt.restore { // only now, so that a bad backup leaves nothing behind
 		if err := s.open(opt.Dirs[0], opt); err != nil {

@@ -38,28 +38,20 @@ type sources struct {
 	opened  []io.Closer
 	report  Report
 	scratch *lsm.Scratch
-	stop    <-chan struct{}
-}
-
-// interrupted returns an error if Options.Stop is closed.
-func (s *sources) interrupted() error {
-	select {
-	case <-s.stop:
-		return model.Errorf(model.CodeUnavailable, s.op, "it was interrupted; nothing was changed")
-	default:
-		return nil
-	}
 }
 
 // withSources opens the directories, calls do, and closes them. It returns a report if do has begun to describe them.
 func withSources(opt Options, do func(*sources) error) (*Report, error) {
-	s := &sources{op: op, items: make(map[archive.Item][]piece), stop: opt.Stop}
+	s := &sources{op: op, items: make(map[archive.Item][]piece)}
 	err := s.openAll(opt)
 	if err == nil {
 		err = lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
-			s.scratch = scratch
+			s.scratch, scratch.Stop = scratch, opt.Stop
 			return do(s)
 		})
+	}
+	if errors.Is(err, lsm.ErrInterrupted) {
+		err = model.Errorf(model.CodeUnavailable, s.op, "%w; nothing was changed", err)
 	}
 	for _, f := range slices.Backward(s.opened) {
 		err = errors.Join(err, f.Close())
@@ -145,7 +137,7 @@ func (s *sources) survey() {
 				continue
 			}
 			err := d.volumes.Walk(v.ID, 0, func(rec volume.Record, at volume.Placed) error {
-				if rec.Tenant != model.SystemTenant {
+				if s.scratch.Poll(); rec.Tenant != model.SystemTenant {
 					return nil
 				}
 				if item, ok := archive.Parse(rec.Path); ok {

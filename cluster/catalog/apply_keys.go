@@ -118,11 +118,3 @@ func parseHex(s string, digits int) (uint64, bool) {
 	v, err := strconv.ParseUint(s, 16, 64)
 	return v, err == nil && hex(v, digits) == s
 }
-
-// parseManifestKey splits a manifest's key without prefixManifest.
-func parseManifestKey(rest string) (id uint64, chunk uint32, ok bool) {
-	a, b, found := strings.Cut(rest, "/")
-	id, okID := parseHex(a, 16)
-	n, okChunk := parseHex(b, 8)
-	return id, uint32(n), found && okID && okChunk
-}

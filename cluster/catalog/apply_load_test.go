@@ -47,7 +47,7 @@ func TestVerify_NoticesAMissingAndASurplusReferenceRow(t *testing.T) {
 	require.GreaterOrEqual(t, at, 0)
 	key := r.ix.keys[at]
 	r.ix.Set(key+"x", r.ix.rows[key])
-	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "1 reference rows")
+	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "no row calls for the reference row")
 	r.ix.Delete(key) // the count is right again
 	assert.Contains(t, strings.Join(catalog.New(r.ix).Verify(), "\n"), "has no reference row")
 }

@@ -51,7 +51,7 @@
 //	link       dates feed missing queue read receive  which changes are sent to a linked cluster, or accepted from it
 //	           release release_files release_receive release_walk
 //	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
-//	verify     releases rows                          whether the state keeps the invariants above
+//	verify     releases rows tally                    whether the state keeps the invariants above
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,

@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/kv"
 )
 
 // linkEnd is a cached link row: this cluster's end of a link.
@@ -254,9 +255,10 @@ func (a *audit) links() {
 			q.Reset()
 		}
 		c.ascend(l.root()+"q", func(string, string) bool { queued++; return true })
-		paths := c.keysBelow(l.pendingKey(""))
-		for _, path := range paths {
+		kv.Each(c.ix, l.pendingKey(""), func(key, _ string) {
+			path := key[len(l.pendingKey("")):]
 			p := c.pendingAt(l, path)
+			queued--
 			want.Queues[p.Queue].Files++
 			want.Queues[p.Queue].Bytes += p.Bytes
 			if l.misdated(p) {
@@ -265,8 +267,8 @@ func (a *audit) links() {
 			if named, _ := c.ix.Get(l.queueKey(p)); named != path || c.linkEntry(l, path).Stamp == nil {
 				a.problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.row.Scope.Name)
 			}
-		}
-		if value, _ := c.ix.Get(l.key()); queued != len(paths) || value != c.encode(want) {
+		})
+		if value, _ := c.ix.Get(l.key()); queued != 0 || value != c.encode(want) {
 			a.problem("the row of link %s differs from its queues or from its cached struct", l.row.Scope.Name)
 		}
 	}

@@ -10,79 +10,59 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/messages"
+	"tiercel/store/kv"
 )
 
 // maxProblems limits what Verify returns.
 const maxProblems = 100
 
 // Verify checks the whole state against its invariants. It returns up to 100 sentences about what is wrong, or none. It
-// reads every row, so it is for tests, fsck and checkers.
+// reads every row, so it is for tests, fsck and checkers. Its memory does not grow with LargeTables.
 func (c *Catalog) Verify() []string {
 	c.flush()
-	a := &audit{
-		c:         c,
-		live:      map[uint64]int64{},
-		records:   map[uint64]int64{},
-		usage:     map[string]*messages.TenantRow{},
-		manifests: map[uint64]*manifestAudit{},
-		ages:      map[string]string{},
-		shares:    map[string]int64{},
-	}
-	if c.halted != nil {
-		a.problem("the catalog has stopped: %v", c.halted)
-	}
-	// The check of a row reads others. Inside Ascend that would lock the index twice.
-	for key, value := c.seek(""); key != ""; key, value = c.seek(key + "\x00") {
-		a.row(key, value)
-	}
-	if a.references != 0 || a.deadlines != 0 {
-		a.problem("there are %d reference rows and %d deadline rows too many", -a.references, -a.deadlines)
+	a := c.auditRows(tally{sums: map[uint16]uint64{}})
+	if len(a.tally.sums) > 0 {
+		a.tally.narrow()
+		a = c.auditRows(a.tally)
+		a.unmatched()
 	}
 	a.volumes()
 	a.tenants()
-	a.sharedCharges()
-	a.eachManifest()
 	a.uploads()
 	a.sessions()
 	a.links()
 	a.caches()
-	if ours, again := c.StateHash(), c.Recompute(); !bytes.Equal(ours, again) {
+	if ours, again := c.StateHash(), a.hash.bytes(); !bytes.Equal(ours, again) {
 		a.problem("the state hash is %x, and of the rows it is %x", ours, again)
-	}
-	for age, key := range a.ages {
-		a.problem("the idempotency key %q has no age row %q", key, age)
 	}
 	slices.Sort(a.problems)
 	return a.problems
 }
 
-// audit is one run of Verify, with sums over the rows.
+// audit is one pass over the rows, with their sums.
 type audit struct {
-	c         *Catalog
-	problems  []string
-	live      map[uint64]int64               // bytes of the records in use, by volume
-	records   map[uint64]int64               // their number
-	usage     map[string]*messages.TenantRow // recomputed
-	manifests map[uint64]*manifestAudit
-	ages      map[string]string // age rows not matched yet, by key
-	shares    map[string]int64  // rows that a shared charge counts, less those seen
+	c        *Catalog
+	problems []string
+	hash     multiset
+	tally    tally
+	live     map[uint64]int64               // bytes of the records in use, by volume
+	records  map[uint64]int64               // their number
+	usage    map[string]*messages.TenantRow // recomputed
 
-	// Reference rows and deadline rows that other rows call for, less those seen.
-	references, deadlines int
-
-	events uint64 // rows seen
+	events   uint64 // rows seen
+	record   record // of the previous reference row
+	manifest string // of the previous manifest row
 }
 
-// manifestAudit is what was found of one manifest.
-type manifestAudit struct {
-	owners        []string // keys of the rows that refer to it
-	garbage       bool
-	first         uint32 // next row to release, as its garbage row says
-	chunks        int
-	begin         uint32 // number of its first row
-	end           uint32 // number after that of its last row
-	extents, want uint64
-	bytes, size   uint64
+func (c *Catalog) auditRows(t tally) *audit {
+	a := &audit{
+		c: c, tally: t, live: map[uint64]int64{}, records: map[uint64]int64{}, usage: map[string]*messages.TenantRow{},
+	}
+	if c.halted != nil {
+		a.problem("the catalog has stopped: %v", c.halted)
+	}
+	kv.Each(c.ix, "", a.row)
+	return a
 }
 
 func (a *audit) problem(format string, args ...any) {
@@ -117,24 +97,25 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 
 // reference counts a reference of a row to a record. earlier are the row's extents before it.
 func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
-	indexed := a.c.indexed(key)
-	if indexed && slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
-		return
+	if !a.c.indexed(key) {
+		a.countLive(r)
+	} else if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
+		a.tally.add(pairReference, r.key(key), 1)
 	}
-	if !indexed {
-		a.live[r.volume] += int64(r.bytes)
-		a.records[r.volume]++
-		return
+}
+
+// referenceRow counts a record with the first of its reference rows, which are adjacent.
+func (a *audit) referenceRow(key string) {
+	a.tally.add(pairReference, key, -1)
+	if r, _, ok := parseReference(key); ok && r != a.record {
+		a.record = r
+		a.countLive(r)
 	}
-	// A record counts with its first reference, so that no memory is needed for each record.
-	if first, _ := a.c.seek(r.key("")); first >= r.key(key) || first == "" {
-		a.live[r.volume] += int64(r.bytes)
-		a.records[r.volume]++
-	}
-	a.references++
-	if !a.c.exists(r.key(key)) {
-		a.problem("row %q has no reference row for the record at %d of volume %d", key, r.offset, r.volume)
-	}
+}
+
+func (a *audit) countLive(r record) {
+	a.live[r.volume] += int64(r.bytes)
+	a.records[r.volume]++
 }
 
 // wrongExtent returns what is wrong with an extent, or "".
@@ -193,24 +174,6 @@ func (a *audit) tenants() {
 	}
 	for name := range a.usage {
 		a.problem("tenant %q has files or keys and no row", name)
-	}
-}
-
-// eachManifest checks that every manifest is complete and has as many owners as it counts.
-func (a *audit) eachManifest() {
-	for id, m := range a.manifests {
-		switch {
-		case uint64(len(m.owners)) != 1+a.c.sharers(id) || m.garbage && len(m.owners) > 1:
-			a.problem("manifest %d is named by %d rows %q instead of %d", id, len(m.owners), m.owners,
-				1+a.c.sharers(id))
-		case m.chunks != int(m.end-m.begin):
-			a.problem("manifest %d of %s has %d chunks between %d and %d", id, m.owners[0], m.chunks, m.begin, m.end)
-		case m.garbage && (m.chunks > 0 && m.begin != m.first):
-			a.problem("garbage manifest %d continues at chunk %d, and its next is %d", id, m.first, m.begin)
-		case !m.garbage && (m.begin != 0 || m.extents != m.want || m.bytes != m.size):
-			a.problem("manifest %d of %s holds %d extents with %d bytes from chunk %d instead of %d with %d",
-				id, m.owners[0], m.extents, m.bytes, m.begin, m.want, m.size)
-		}
 	}
 }
 

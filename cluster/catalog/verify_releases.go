@@ -42,7 +42,7 @@ func (a *audit) releaseRow(key, tenant, path string, row *messages.FileRow) {
 	}
 }
 
-// chargeRow adds a shared charge to its tenant's usage. These rows come before all file rows.
+// chargeRow adds a shared charge to its tenant's usage.
 func (a *audit) chargeRow(key, rest, value string) {
 	row := &messages.SharedChargeRow{}
 	if !a.decode(key, value, row) || len(rest) <= 16 || row.Rows == 0 {
@@ -50,14 +50,5 @@ func (a *audit) chargeRow(key, rest, value string) {
 		return
 	}
 	sum(a.usage, rest[16:]).UsedBytes += row.Bytes
-	a.shares[key] += int64(row.Rows)
-}
-
-// sharedCharges checks that each shared charge counts the file rows that name it.
-func (a *audit) sharedCharges() {
-	for key, excess := range a.shares {
-		if excess != 0 {
-			a.problem("the shared charge %q counts %d rows too many", key, excess)
-		}
-	}
+	a.tally.add(pairCharge, key, -int64(row.Rows))
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -13,7 +14,7 @@ import (
 
 // row checks one row and adds it to the sums.
 func (a *audit) row(key, value string) {
-	if key == keyApplied || key == keyCluster || key == keyExpiry {
+	if a.hash.add(key, value); key == keyApplied || key == keyCluster || key == keyExpiry {
 		return
 	}
 	if len(key) < 3 || key[1] != '/' {
@@ -33,14 +34,7 @@ func (a *audit) row(key, value string) {
 	case prefixEvent:
 		a.eventRow(key, value)
 	case prefixGarbage:
-		id, okID := parseHex(rest, 16)
-		first, okFirst := parseHex(value, 8)
-		if !okID || !okFirst {
-			a.problem("garbage row %q holds %q", key, value)
-		}
-		m := sum(a.manifests, id)
-		m.garbage, m.first = true, uint32(first)
-		m.owners = append(m.owners, key)
+		a.garbageRow(key, rest, value)
 	case prefixUpload:
 		row := &messages.UploadRow{}
 		if id, ok := parseHex(rest, 16); ok && a.decode(key, value, row) && row.Extents > 0 {
@@ -52,13 +46,16 @@ func (a *audit) row(key, value string) {
 		a.ageRow(key, rest, value)
 	case prefixShare:
 		id, _ := parseHex(rest, 16)
-		sum(a.manifests, id)
+		if a.c.exists(idKey(prefixGarbage, id)) {
+			a.problem("garbage manifest %d is shared", id)
+		}
+		a.named(id, -int64(a.c.sharers(id)))
 	case prefixCharge:
 		a.chargeRow(key, rest, value)
 	case prefixReference:
-		a.references--
+		a.referenceRow(key)
 	case prefixDeadline:
-		a.deadlines--
+		a.tally.add(pairDeadline, key, -1)
 	case prefixSchedule:
 		a.scheduleRow(rest, value)
 	case prefixLifecycle, prefixScan: // compared with the caches
@@ -83,11 +80,48 @@ func (a *audit) decode(key, value string, row proto.Message) bool {
 	return true
 }
 
-// owns records that a row refers to a manifest.
+// named counts rows that name a manifest. A manifest that has rows supplies one owner, and its share row the others.
+func (a *audit) named(id uint64, rows int64) {
+	a.tally.add(pairManifest, strconv.FormatUint(id, 10), rows)
+}
+
+// chunks reads the rows of a manifest, which must be numbered from first on. It returns their extents and bytes.
+func (a *audit) chunks(owner string, id uint64, first uint32) (extents, size uint64) {
+	next := first
+	a.c.ascend(idKey(prefixManifest, id)+"/", func(rest, value string) bool {
+		row := &messages.ManifestRow{}
+		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
+		if rest != hex(uint64(next), 8) || extents%ManifestChunkExtents != 0 {
+			a.problem("manifest %d of %q has row %s where chunk %d should follow full ones", id, owner, rest, next)
+			return false
+		}
+		for _, e := range row.Extents {
+			extents, size = extents+1, size+e.BodyBytes
+		}
+		next++
+		return true
+	})
+	return extents, size
+}
+
+// owns checks the manifest to which a row refers.
 func (a *audit) owns(key string, id, extents, size uint64) {
-	m := sum(a.manifests, id)
-	m.owners = append(m.owners, key)
-	m.want, m.size = extents, size
+	a.named(id, 1)
+	if found, bytes := a.chunks(key, id, 0); found != extents || bytes != size {
+		a.problem("manifest %d of %q holds %d extents with %d bytes instead of %d with %d", id, key, found, bytes,
+			extents, size)
+	}
+}
+
+// garbageRow checks that a manifest continues at the next row to release, if it has any.
+func (a *audit) garbageRow(key, rest, value string) {
+	id, okID := parseHex(rest, 16)
+	first, okFirst := parseHex(value, 8)
+	if !okID || !okFirst {
+		a.problem("garbage row %q holds %q", key, value)
+	} else if extents, _ := a.chunks(key, id, uint32(first)); extents > 0 {
+		a.named(id, 1)
+	}
 }
 
 func (a *audit) fileRow(key, rest, value string) {
@@ -104,7 +138,7 @@ func (a *audit) fileRow(key, rest, value string) {
 		a.releaseRow(key, tenant, path, row)
 	}
 	if row.SharedCharge != 0 {
-		a.shares[idKey(prefixCharge, row.SharedCharge)+tenant]--
+		a.tally.add(pairCharge, idKey(prefixCharge, row.SharedCharge)+tenant, 1)
 	}
 	if row.Lock != nil && (a.c.lockRuleFor(tenant, path) == nil || !enabled(a.c.ruleFor(tenant, path))) {
 		a.problem("file %q has a lock, but its directory has no object lock or does not keep versions", key)
@@ -139,9 +173,8 @@ func (a *audit) fileRow(key, rest, value string) {
 
 // planned checks that a file row has the deadlines of its plan, unless a scan may still give them to it.
 func (a *audit) planned(key, want string) {
-	have, _ := a.c.ix.Get(prefixSchedule + key)
 	for ; want != "" && a.c.since(upgrade.Pins) && a.c.scans == 0; want = want[deadlineBytes:] {
-		if !strings.Contains(have, want[:deadlineBytes]) {
+		if have, _ := a.c.ix.Get(prefixSchedule + key); !strings.Contains(have, want[:deadlineBytes]) {
 			a.problem("file %q lacks the deadline %q", key, want[:deadlineBytes])
 		}
 	}
@@ -150,8 +183,8 @@ func (a *audit) planned(key, want string) {
 // scheduleRow checks that the file row and the deadline rows of a schedule row exist.
 func (a *audit) scheduleRow(owner, keys string) {
 	for ; len(keys) >= deadlineBytes; keys = keys[deadlineBytes:] {
-		if a.deadlines++; !a.c.exists(owner) || !a.c.exists(keys[:deadlineBytes]+owner) {
-			a.problem("the deadline %q of %q has no row or no file", keys[:deadlineBytes], owner)
+		if a.tally.add(pairDeadline, keys[:deadlineBytes]+owner, 1); !a.c.exists(owner) {
+			a.problem("the deadline %q of %q has no file", keys[:deadlineBytes], owner)
 		}
 	}
 }
@@ -179,39 +212,32 @@ func (a *audit) nullRow(key, rest string) {
 }
 
 func (a *audit) manifestRow(key, rest, value string) {
-	id, chunk, ok := parseManifestKey(rest)
+	number, chunk, _ := strings.Cut(rest, "/")
+	id, okID := parseHex(number, 16)
+	_, okChunk := parseHex(chunk, 8)
 	row := &messages.ManifestRow{}
-	if !ok || !a.decode(key, value, row) {
+	if !okID || !okChunk || !a.decode(key, value, row) {
 		a.problem("row %q is not that of a manifest", key)
 		return
 	}
-	m := sum(a.manifests, id)
-	if m.chunks == 0 {
-		m.begin = chunk
-	} else if m.extents%ManifestChunkExtents != 0 {
-		a.problem("manifest %d has a row before chunk %d that is not full", id, chunk)
+	if number != a.manifest {
+		a.manifest = number
+		a.named(id, -1)
 	}
-	m.chunks++
-	m.end = chunk + 1
-	m.extents += uint64(len(row.Extents))
 	if n := len(row.Extents); n == 0 || n > ManifestChunkExtents {
 		a.problem("row %q holds %d extents", key, n)
 	}
-	m.bytes += a.extents(key, row.Extents)
+	a.extents(key, row.Extents)
 }
 
-// ageRow checks the age of an idempotency key. In the order of keys, these rows follow all idempotency rows.
+// ageRow checks the age of an idempotency key.
 func (a *audit) ageRow(key, rest, value string) {
 	tenant, index, ok := strings.Cut(rest, "\x00")
 	index, batch := strings.CutPrefix(index, batchAges)
 	if _, isIndex := parseHex(index, 16); !ok || !isIndex {
 		a.problem("row %q is not that of an age", key)
 	}
-	if a.ages[key] != value {
-		a.problem("age row %q names the idempotency key %q, whose row does not name it", key, value)
-		return
-	}
-	delete(a.ages, key)
+	a.tally.add(pairAge, key+" "+value, -1)
 	sum(a.usage, tenant).IdempotencyKeys++
 	if batch {
 		sum(a.usage, tenant).BatchKeys++
@@ -225,5 +251,5 @@ func (a *audit) idempotencyRow(key, rest, value string) {
 		a.problem("row %q is not that of an idempotency key", key)
 		return
 	}
-	a.ages[ageKey(tenant, row)] = name
+	a.tally.add(pairAge, ageKey(tenant, row)+" "+name, 1)
 }

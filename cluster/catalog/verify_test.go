@@ -90,16 +90,16 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		"manifest smaller": {fileRow(big, func(f *messages.FileRow) { f.SizeBytes-- }), "manifest 8"},
 		"manifest named twice": {func(_ *testing.T, r *rig) {
 			r.ix.Set("f/default\x00/twice", r.ix.rows[big])
-		}, "named by 2 rows"},
-		"manifest named by none": {func(_ *testing.T, r *rig) { r.ix.Delete(big) }, "named by 0 rows"},
+		}, "manifest 8 is named by 1 rows too many"},
+		"manifest named by none": {func(_ *testing.T, r *rig) { r.ix.Delete(big) }, "rows too few"},
 		"manifest chunk gone":    {func(_ *testing.T, r *rig) { r.ix.Delete(manifest) }, "manifest 8"},
 		"manifest key":           {func(_ *testing.T, r *rig) { r.ix.Set("m/x", "") }, "not that of a manifest"},
 		"garbage position": {func(_ *testing.T, r *rig) {
 			r.ix.Set("g/000000000000000a", "00000000")
-		}, "garbage manifest 10"},
+		}, "manifest 10 of \"g/"},
 		"garbage forgotten": {func(_ *testing.T, r *rig) {
 			r.ix.Delete("g/000000000000000a")
-		}, "named by 0 rows"},
+		}, "rows too few"},
 		"usage": {func(t *testing.T, r *rig) {
 			edit(t, r.ix, "t/default", &messages.TenantRow{}, func(row *messages.TenantRow) { row.UsedBytes++ })
 		}, "the rows hold"},

@@ -59,6 +59,28 @@ func (w *Walk) Next(maxBytes int) (pairs []Pair) {
 // Pair is a key with its value.
 type Pair struct{ Key, Value string }
 
+// Each calls fn for each pair whose key has a prefix, in order. It reads them in pages, so fn may read the index.
+func Each(x Index, prefix string, fn func(key, value string)) {
+	const pageBytes = 64 << 10
+	var page []Pair
+	for from, left := prefix, 0; left <= 0; {
+		page, left = page[:0], pageBytes
+		x.Ascend(from, func(key, value string) bool {
+			if !strings.HasPrefix(key, prefix) {
+				return false
+			}
+			page, left = append(page, Pair{key, value}), left-len(key)-len(value)
+			return left > 0
+		})
+		for _, p := range page {
+			fn(p.Key, p.Value)
+		}
+		if left <= 0 {
+			from = page[len(page)-1].Key + "\x00"
+		}
+	}
+}
+
 // AscendOutside calls fn, until it returns false, for each pair whose key has none of the prefixes. These must be in
 // order, and must not end with the byte 0xff. It reads at most one row under each prefix.
 func AscendOutside(x Index, prefixes []string, fn func(key, value string) bool) {

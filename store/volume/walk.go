@@ -12,16 +12,17 @@ import (
 // Walk visits the records of a volume in order, starting at the record boundary from (DataStart for all). It reads only
 // headers, so rec has no body and bodies are not verified. It skips damaged bytes up to the next intact record, so it
 // may visit records beyond State.End.
-func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) error {
+func (v *Store) Walk(id model.VolumeID, from uint64, fn func(rec Record, placed Placed) error) (err error) {
 	_, f, err := v.openToRead("walk volume", id)
 	if err != nil {
 		return err
 	}
+	defer func() { err = errors.Join(err, f.Close()) }()
 	size, err := f.Size()
-	if err == nil {
-		err = walkHeaders(f, id, int64(max(from, DataStart)), size, fn)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, f.Close())
+	return walkHeaders(f, id, int64(max(from, DataStart)), size, fn)
 }
 
 // Header returns the record at an offset, without its body.
@@ -41,19 +42,24 @@ func (v *Store) Header(id model.VolumeID, offset uint64) (found Record, err erro
 
 func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, Placed) error) error {
 	buf := make([]byte, maxHeaderBytes)
+	var p []byte // what was read from off on; one read has the headers of several small records
 	for off < end {
-		p := buf[:min(int64(len(buf)), end-off)]
-		if err := vfs.ReadFull(f, p, off); err != nil {
-			return files.Unavailable(err, "walk volume", "volume %d cannot be read at %d", id, off)
-		}
 		h, err := decodeHeader(p)
+		if err != nil {
+			p = buf[:min(int64(len(buf)), end-off)]
+			if err := vfs.ReadFull(f, p, off); err != nil {
+				return files.Unavailable(err, "walk volume", "volume %d cannot be read at %d", id, off)
+			}
+			h, err = decodeHeader(p)
+		}
 		if err == nil && h.volume == uint64(id) && off+int64(h.recordBytes()) <= end {
 			if err := fn(h.record(nil), h.placed(uint64(off))); err != nil {
 				return err
 			}
-			off += int64(h.recordBytes())
+			off, p = off+int64(h.recordBytes()), p[min(len(p), int(h.recordBytes())):]
 			continue
 		}
+		p = nil
 		if off, err = nextRecord(files.NewWindow(f, end), id, off); err != nil {
 			return files.Unavailable(err, "walk volume", "volume %d cannot be read at %d", id, off)
 		}

@@ -299,3 +299,25 @@ func TestScratch_MovesALargeIndexToDiskAndRemovesIt(t *testing.T) {
 	assert.ErrorIs(t, err, ErrScratch)
 	assert.Zero(t, entries())
 }
+
+func TestScratch_AnInterruptEndsLoadsBatchesAndScans(t *testing.T) {
+	for name, work := range map[string]func(kv.Stored){
+		"load":  func(x kv.Stored) { x.Load(nil) },
+		"batch": func(x kv.Stored) { x.Begin() },
+		"scan":  func(x kv.Stored) { kv.Each(x, "", func(string, string) {}) },
+	} {
+		tmp, stop := t.TempDir(), make(chan struct{})
+		t.Setenv("TMPDIR", tmp)
+		err := WithScratch([]string{"f/"}, func(s *Scratch) error {
+			s.spillRows, s.Stop = rowsPerBatch, stop
+			r := &rig{t: t, x: s.NewIndex()}
+			require.NoError(t, r.write(3))
+			close(stop)
+			work(r.x)
+			return nil
+		})
+		assert.Equal(t, ErrInterrupted, err, name)
+		left, _ := vfs.Default.List(tmp)
+		assert.Empty(t, left, name)
+	}
+}

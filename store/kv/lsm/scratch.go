@@ -13,6 +13,10 @@ import (
 // Scratch provides indexes for offline work, such as a recovery. Each is in memory while it is small, and then moves
 // to the directory for temporary files. If there is no such directory, it stays in memory.
 type Scratch struct {
+	// Stop interrupts the work when it is closed: a load, a batch or a scan then ends the function of WithScratch, as
+	// described at kv.Try. Views are not affected. It may be nil, and may be changed by that function.
+	Stop <-chan struct{}
+
 	tables    []string
 	spillRows int
 	dirs      []*Dir
@@ -23,11 +27,16 @@ const scratchRows, scratchCacheBytes = 200_000, 64 << 20
 // ErrScratch marks the failure of a temporary index. It says nothing about the data that was being read.
 var ErrScratch = errors.New("a temporary index failed")
 
+// ErrInterrupted is the result of WithScratch after Scratch.Stop has ended its function.
+var ErrInterrupted = errors.New("it was interrupted")
+
 // WithScratch calls fn, and then removes the indexes that it has made. It returns the error of fn or of an index.
 // tables is as in Options.
 func WithScratch(tables []string, fn func(*Scratch) error) (err error) {
 	s := &Scratch{tables: tables, spillRows: scratchRows}
-	if failure := kv.Try(func() { err = fn(s) }); failure != nil {
+	if failure := kv.Try(func() { err = fn(s) }); errors.Is(failure, ErrInterrupted) {
+		err = failure
+	} else if failure != nil {
 		err = fmt.Errorf("%w in %s; set TMPDIR to another disk: %w", ErrScratch, os.TempDir(), failure)
 	}
 	for _, dir := range s.dirs {
@@ -35,6 +44,15 @@ func WithScratch(tables []string, fn func(*Scratch) error) (err error) {
 		err = cmp.Or(err, os.RemoveAll(dir.opt.Path))
 	}
 	return err
+}
+
+// Poll ends the function of WithScratch if Stop is closed. It is for long work that uses no index.
+func (s *Scratch) Poll() {
+	select {
+	case <-s.Stop:
+		panic(kv.Failure{Err: ErrInterrupted})
+	default:
+	}
 }
 
 // NewIndex returns an empty index, which is valid until WithScratch returns.
@@ -58,7 +76,16 @@ func (x *spilling) Begin() {
 	x.Stored.Begin()
 }
 
+// Ascend implements kv.Index.
+func (x *spilling) Ascend(from string, fn func(key, value string) bool) {
+	x.Stored.Ascend(from, func(key, value string) bool {
+		x.scratch.Poll()
+		return fn(key, value)
+	})
+}
+
 func (x *spilling) spill() {
+	x.scratch.Poll()
 	if x.settled || x.Len() < x.scratch.spillRows {
 		return
 	}

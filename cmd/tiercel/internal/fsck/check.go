@@ -72,7 +72,7 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 
 	c := &check{ctx: ctx, fs: over, o: o, node: dir.Identity(), report: newReport()}
 	c.report.NodeID, c.report.ClusterID, c.report.Quick = c.node.NodeID, c.node.ClusterID, o.Quick
-	if err := lsm.WithScratch(catalog.LargeTables, c.run); err != nil {
+	if err := lsm.WithScratch(catalog.LargeTables, c.run); err != nil && !errors.Is(err, lsm.ErrInterrupted) {
 		return nil, err
 	}
 	if ctx.Err() != nil {
@@ -115,7 +115,7 @@ type check struct {
 }
 
 func (c *check) run(scratch *lsm.Scratch) (err error) {
-	c.scratch = scratch
+	c.scratch, scratch.Stop = scratch, c.ctx.Done()
 	if err := c.loadCatalog(); err != nil {
 		return err
 	}

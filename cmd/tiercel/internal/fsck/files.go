@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -13,6 +12,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/kv"
 	"tiercel/store/volume"
 )
 
@@ -35,74 +35,51 @@ func (f oneFile) own() bool { return f.tenant == model.SystemTenant }
 
 // checkFiles checks every file of every tenant. One goroutine walks the catalog, and several read content.
 func (c *check) checkFiles() {
-	queue := make(chan oneFile, 16*c.o.Jobs)
+	queue, view := make(chan oneFile, 16*c.o.Jobs), c.catalog.View()
+	defer view.Close()
 	var workers sync.WaitGroup
-	var catalogInUse sync.Mutex // manifests are looked up concurrently with the walk
+	defer workers.Wait()
+	defer close(queue)
 	for range c.o.Jobs {
 		workers.Go(func() {
-			r := reader{c: c, catalog: &catalogInUse}
+			r := reader{c: c, view: view}
 			for f := range queue {
-				if c.ctx.Err() == nil {
-					r.file(f)
-				}
+				r.file(f)
 				c.o.Watch.Done()
 			}
 		})
 	}
-	tenants := map[string]bool{}
-	for from, more := filePrefix, true; more && c.ctx.Err() == nil; {
-		var batch []oneFile
-		catalogInUse.Lock()
-		batch, from, more = c.nextFiles(from)
-		catalogInUse.Unlock()
-		for _, f := range batch {
-			if f.own() {
-				c.report.OwnFiles++
-				c.report.OwnBytes += int64(f.row.SizeBytes)
-			} else {
-				tenants[f.tenant] = true
-				c.report.Files++
-				c.report.FileBytes += int64(f.row.SizeBytes)
-			}
-			c.o.Watch.Found(1, int64(f.row.SizeBytes))
-			queue <- f
-		}
-	}
-	close(queue)
-	workers.Wait()
-	c.report.Tenants = len(tenants)
-}
-
-// nextFiles returns a batch of file rows starting at a key, and the key of the next batch.
-func (c *check) nextFiles(from string) (batch []oneFile, next string, more bool) {
-	c.index.Ascend(from, func(key, value string) bool {
-		rest, ok := strings.CutPrefix(key, filePrefix)
-		if !ok {
-			return false
-		}
-		if len(batch) == 1000 {
-			next, more = key, true
-			return false
-		}
-		tenant, path := catalog.SplitFileKey(rest)
-		row := &messages.FileRow{}
-		if err := proto.Unmarshal([]byte(value), row); err != nil {
+	previous := "" // tenant
+	kv.Each(c.index, filePrefix, func(key, value string) {
+		f := oneFile{row: &messages.FileRow{}}
+		f.tenant, f.path = catalog.SplitFileKey(key[len(filePrefix):])
+		if err := proto.Unmarshal([]byte(value), f.row); err != nil {
 			c.report.add(Problem{
-				Kind: KindCatalog, Tenant: tenant, Path: path, Message: "its row cannot be read: " + err.Error(),
+				Kind: KindCatalog, Tenant: f.tenant, Path: f.path, Message: "its row cannot be read: " + err.Error(),
 			})
-			return true
+			return
 		}
-		batch = append(batch, oneFile{tenant, path, row})
-		return true
+		if f.own() {
+			c.report.OwnFiles++
+			c.report.OwnBytes += int64(f.row.SizeBytes)
+		} else {
+			if f.tenant != previous {
+				previous = f.tenant
+				c.report.Tenants++
+			}
+			c.report.Files++
+			c.report.FileBytes += int64(f.row.SizeBytes)
+		}
+		c.o.Watch.Found(1, int64(f.row.SizeBytes))
+		queue <- f
 	})
-	return batch, next, more
 }
 
 // reader checks files one after the other.
 type reader struct {
-	c       *check
-	catalog *sync.Mutex
-	buffer  []byte
+	c      *check
+	view   *catalog.View
+	buffer []byte
 }
 
 // errElsewhere means that the content is on other nodes only.
@@ -150,9 +127,11 @@ func (r *reader) extents(row *messages.FileRow, fn func(*messages.Extent) error)
 		}
 	}
 	for at := uint64(0); at < row.ManifestExtents; {
-		r.catalog.Lock()
-		part := r.c.catalog.Manifest(row.Manifest, at, manifestPart)
-		r.catalog.Unlock()
+		var part []*messages.Extent
+		err := r.view.Read(func(v *catalog.ViewReader) { part = v.Manifest(row.Manifest, at, manifestPart) })
+		if err != nil {
+			return err
+		}
 		if len(part) == 0 {
 			return fmt.Errorf("its list of extents ends after %d of %d", at, row.ManifestExtents)
 		}

@@ -112,7 +112,7 @@ func (c *check) loadSnapshot(index uint64) (snapshot.Meta, error) {
 	ix := c.scratch.NewIndex()
 	meta, err := snapshot.Load(c.fs, index, func(pairs []kv.Pair) error {
 		ix.Load(pairs)
-		return c.ctx.Err()
+		return nil
 	})
 	if err != nil {
 		return meta, err
@@ -162,7 +162,7 @@ func (c *check) applyEntries(w *wal.Log, meta snapshot.Meta, rec *wal.Recovery) 
 	if err != nil {
 		return err
 	}
-	for at := meta.Index + 1; at <= end && c.ctx.Err() == nil; {
+	for at := meta.Index + 1; at <= end; {
 		entries, err := w.Entries(at, end+1, replayBytes)
 		if err != nil {
 			return err
