@@ -278,3 +278,28 @@ func TestCatalog_ReportsItsPositionAfterTheBacklog(t *testing.T) {
 	m.feed(first, r.last())
 	assert.Equal(t, r.last(), m.where(), "entries were left")
 }
+
+// The message that begins the next turn arrives while the catalog is loading.
+func TestCatalog_AppliesAgainAfterARebuildBetweenTwoTurns(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	first := r.last() + 1
+	r.sessions(2 * turnEntries)
+	m.feed(first, r.last())
+	m.ask(&messages.RebuildIndex{Cause: "test"})
+	m.catchUp()
+}
+
+func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	first := r.last() + 1
+	r.sessions(2 * turnEntries)
+	m.feed(first, r.last())
+	m.ask(&messages.InstallSnapshot{Node: "n-1", Index: r.last(), Term: 2})
+	r.until("no answer", func() bool { _, ok := answer[*messages.SnapshotInstalled](m); return ok })
+	installed, _ := answer[*messages.SnapshotInstalled](m)
+	assert.Nil(t, installed.Error)
+}

@@ -3,6 +3,8 @@ package simtest
 import (
 	"crypto/sha256"
 	"fmt"
+	"io"
+	"sync"
 	"testing"
 	"time"
 
@@ -164,6 +166,29 @@ func TestRecover_AnInterruptChangesNothing(t *testing.T) {
 	require.EqualValues(t, 2, report.Generation)
 	p.comeBack(p.host)
 	p.requireAll(want)
+}
+
+// interrupting calls a function before each read.
+type interrupting struct {
+	io.Reader
+	before func()
+}
+
+func (r interrupting) Read(p []byte) (int, error) {
+	r.before()
+	return r.Reader.Read(p)
+}
+
+func TestRecover_IgnoresAnInterruptOnceTheDirectoriesMayChange(t *testing.T) {
+	p := newProbe(t, 3004)
+	p.mixed(2)
+	p.journaled()
+	p.story.loseTheLog(t, false)
+	opt, stop := p.story.recoverOptions(p.host, true), make(chan struct{})
+	opt.Stop, opt.Random = stop, interrupting{opt.Random, sync.OnceFunc(func() { close(stop) })} // for the fork's id
+	report, err := recovery.Recover(opt)
+	require.NoError(t, err)
+	require.True(t, report.Done)
 }
 
 func TestStory_ADamagedCheckpointIsReplacedAlthoughLittleChanges(t *testing.T) {

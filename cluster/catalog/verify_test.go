@@ -160,3 +160,27 @@ func TestStateHash_SeesSwappedValuesAndMovedBytes(t *testing.T) {
 	}
 	assert.Equal(t, want, hashOf(base))
 }
+
+func TestVerify_NoticesRowsWithoutTheirCounterparts(t *testing.T) {
+	const chunk = "m/0000000000000008/0000000"
+	deadline := "d/r" + hex16(1)
+	charge := encode(t, &messages.SharedChargeRow{Rows: 2})
+	short := encode(t, &messages.ManifestRow{Extents: []*messages.Extent{{Volume: 1}}})
+	for says, rows := range map[string]map[string]string{
+		"garbage manifest 10 is shared":         {"M/" + hex16(10): hex16(1)},
+		"manifest 8 is named by 1 rows too few": {"M/" + hex16(8): hex16(1)},
+		"counts 2 rows too many":                {"G/" + hex16(1) + "default": charge},
+		"no schedule has the deadline row":      {"d/x": ""},
+		"has no row (1 missing)":                {"k/f/default\x00/a": deadline},
+		"has no file":                           {"k/f/default\x00/none": deadline},
+		"where chunk 1 should follow full ones": {chunk + "0": short, chunk + "1": short},
+	} {
+		t.Run(says, func(t *testing.T) {
+			r := full(t)
+			for key, value := range rows {
+				r.ix.Set(key, value)
+			}
+			assert.Contains(t, strings.Join(r.c.Verify(), "\n"), says)
+		})
+	}
+}

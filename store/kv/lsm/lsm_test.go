@@ -321,3 +321,20 @@ func TestScratch_AnInterruptEndsLoadsBatchesAndScans(t *testing.T) {
 		assert.Empty(t, left, name)
 	}
 }
+
+func TestScratch_AnInterruptInsideABatchRemovesTheIndex(t *testing.T) {
+	tmp, stop := t.TempDir(), make(chan struct{})
+	t.Setenv("TMPDIR", tmp)
+	err := WithScratch([]string{"f/"}, func(s *Scratch) error {
+		s.spillRows, s.Stop = rowsPerBatch, stop
+		r := &rig{t: t, x: s.NewIndex()}
+		require.NoError(t, r.write(3))
+		r.x.Begin()
+		close(stop)
+		r.x.Ascend("f/", func(string, string) bool { return true })
+		return nil
+	})
+	assert.Equal(t, ErrInterrupted, err)
+	left, _ := vfs.Default.List(tmp)
+	assert.Empty(t, left)
+}

@@ -277,9 +277,9 @@ func TestCheck_AnInterruptionIsNotCalledClean(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	report, err := checkFS(ctx, r.fs, Options{Jobs: 1, Watch: silent{}})
-	if err == nil {
-		assert.False(t, report.Clean())
-	}
+	require.NoError(t, err)
+	assert.False(t, report.Clean())
+	assert.Empty(t, report.Problems)
 }
 
 func TestCheck_ALostLogOfAMemberIsAProblemWithWhatToDo(t *testing.T) {
