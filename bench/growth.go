@@ -81,7 +81,7 @@ func (g *growth) grow(most uint64, withReference func(func(*server) error) error
 	name := filepath.Join(g.server.dir, "growth.json")
 	if saved, err := os.ReadFile(name); err == nil {
 		if err := json.Unmarshal(saved, &g.stored); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s: an earlier run has failed; delete the directory: %w", name, err)
 		}
 	}
 	for files := uint64(referenceFiles); ; files *= 10 {
@@ -89,10 +89,16 @@ func (g *growth) grow(most uint64, withReference func(func(*server) error) error
 			continue
 		}
 		err := withReference(func(s *server) error {
+			if err := os.WriteFile(name, nil, 0o600); err != nil { // the files are unknown until the step has ended
+				return err
+			}
 			return g.step(min(files, most), &growth{server: s, stored: stored{Random: g.Random}})
 		})
+		if err != nil {
+			return err
+		}
 		saved, _ := json.Marshal(g.stored) // cannot fail
-		if err = errors.Join(err, os.WriteFile(name, saved, 0o600)); err != nil || files >= most {
+		if err := os.WriteFile(name, saved, 0o600); err != nil || files >= most {
 			return err
 		}
 	}

@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"math"
-
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -13,13 +11,24 @@ import (
 )
 
 // turnEntries is how many entries are applied before the other messages in the mailbox get their turn. So a listing, a
-// status or a piece of a snapshot does not wait for the backlog of a saturated catalog.
-const turnEntries = 256
+// status or a piece of a snapshot does not wait for the backlog of a saturated catalog. An entry counts once more for
+// each entryBytes.
+const turnEntries, entryBytes = 256, 4 << 10
 
 // backlog has the entries that the log has delivered and that are not applied yet. The log's window limits it.
 type backlog struct {
 	entries []*messages.LogEntry
-	turn    int // entries of the current turn; at turnEntries, an empty ApplyEntries from this actor begins the next
+	turn    int // entries of the current turn; from turnEntries on, an empty ApplyEntries from this actor is due
+}
+
+// take removes the first entries, until they have that weight.
+func (b *backlog) take(most int) (batch []*messages.LogEntry, weight int) {
+	n := 0
+	for ; n < len(b.entries) && weight < most; n++ {
+		weight += 1 + len(b.entries[n].Data)/entryBytes
+	}
+	batch, b.entries = b.entries[:n], b.entries[n:]
+	return batch, weight
 }
 
 func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
@@ -27,35 +36,29 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 	if len(m.Entries) == 0 {
 		b.turn = 0
 	}
-	if c.cat == nil {
-		return // still loading; the log resends after CatalogLoaded
+	if c.cat == nil || c.ended {
+		return // the log resends after CatalogLoaded
 	}
 	b.entries = append(b.entries, m.Entries...)
-	n := c.applyBacklog(ctx, turnEntries-b.turn)
-	if b.turn += n; n > 0 && b.turn == turnEntries {
-		ctx.Send(ctx.Self(), &messages.ApplyEntries{})
+	if batch, weight := b.take(turnEntries - b.turn); weight > 0 {
+		c.applyBatch(ctx, batch)
+		if b.turn += weight; b.turn >= turnEntries {
+			ctx.Send(ctx.Self(), &messages.ApplyEntries{})
+		}
 	}
 }
 
-// drain applies the whole backlog. The log expects that before an answer about the catalog's position.
-func (c *Catalog) drain(ctx *runtime.Context) { c.applyBacklog(ctx, math.MaxInt) }
-
-// applyBacklog applies at most that many entries in one batch, and returns their number.
-func (c *Catalog) applyBacklog(ctx *runtime.Context, most int) int {
-	b := &c.backlog
-	n := min(most, len(b.entries))
-	if n == 0 || c.ended {
-		return 0
+// drain applies the whole backlog. The log expects that its requests see all entries that it has delivered.
+func (c *Catalog) drain(ctx *runtime.Context) {
+	for len(c.backlog.entries) > 0 && !c.ended {
+		batch, _ := c.backlog.take(turnEntries)
+		c.applyBatch(ctx, batch)
 	}
-	batch := b.entries[:n]
-	b.entries = b.entries[n:]
-	c.applyBatch(ctx, batch)
-	clear(batch) // frees the commands
-	return n
 }
 
 // applyBatch applies entries in order. It skips entries that are already applied, which a restarted log may send again.
 func (c *Catalog) applyBatch(ctx *runtime.Context, entries []*messages.LogEntry) {
+	defer clear(entries) // the backlog's array would keep them in memory
 	done := &messages.CommandsApplied{}
 	c.cat.Begin()
 	for _, e := range entries {

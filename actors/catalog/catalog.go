@@ -120,6 +120,7 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	case lookedUp:
 		c.onLookedUp(ctx, m)
 	case *messages.TakeSnapshot:
+		c.drain(ctx)
 		c.onTakeSnapshot(ctx)
 	case *messages.HurrySnapshot:
 		c.onHurrySnapshot()

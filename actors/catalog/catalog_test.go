@@ -303,3 +303,21 @@ func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
 	installed, _ := answer[*messages.SnapshotInstalled](m)
 	assert.Nil(t, installed.Error)
 }
+
+// A new learner needs a snapshot that includes the entry that has added it.
+func TestCatalog_ASnapshotIncludesTheBacklog(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	first := r.last() + 1
+	r.sessions(4 * turnEntries)
+	m.feed(first, r.last())
+	assert.Equal(t, r.last(), m.snapshot().Index)
+}
+
+func TestBacklog_LargeEntriesShortenATurn(t *testing.T) {
+	large := &messages.LogEntry{Data: make([]byte, turnEntries/2*entryBytes)}
+	b := backlog{entries: []*messages.LogEntry{large, large, large}}
+	batch, _ := b.take(turnEntries)
+	assert.Len(t, batch, 2)
+}

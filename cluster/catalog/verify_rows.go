@@ -1,7 +1,7 @@
 package catalog
 
 import (
-	"strconv"
+	"fmt"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -34,22 +34,24 @@ func (a *audit) row(key, value string) {
 	case prefixEvent:
 		a.eventRow(key, value)
 	case prefixGarbage:
-		a.garbageRow(key, rest, value)
+		_, okID := parseHex(rest, 16)
+		if _, okFirst := parseHex(value, 8); !okID || !okFirst {
+			a.problem("garbage row %q holds %q", key, value)
+		}
 	case prefixUpload:
 		row := &messages.UploadRow{}
 		if id, ok := parseHex(rest, 16); ok && a.decode(key, value, row) && row.Extents > 0 {
-			a.owns(key, id, row.Extents, row.SizeBytes)
+			a.owners(id, row.Extents, row.SizeBytes, 1)
 		}
 	case prefixIdempotency:
 		a.idempotencyRow(key, rest, value)
 	case prefixAge:
 		a.ageRow(key, rest, value)
 	case prefixShare:
-		id, _ := parseHex(rest, 16)
-		if a.c.exists(idKey(prefixGarbage, id)) {
-			a.problem("garbage manifest %d is shared", id)
+		if id, ok := parseHex(rest, 16); !ok || a.c.sharers(id) == 0 || !a.c.exists(manifestKey(id, 0)) ||
+			a.c.exists(prefixGarbage+rest) {
+			a.problem("share row %q holds %q, or its manifest is missing or garbage", key, value)
 		}
-		a.named(id, -int64(a.c.sharers(id)))
 	case prefixCharge:
 		a.chargeRow(key, rest, value)
 	case prefixReference:
@@ -80,47 +82,31 @@ func (a *audit) decode(key, value string, row proto.Message) bool {
 	return true
 }
 
-// named counts rows that name a manifest. A manifest that has rows supplies one owner, and its share row the others.
-func (a *audit) named(id uint64, rows int64) {
-	a.tally.add(pairManifest, strconv.FormatUint(id, 10), rows)
+// owners counts the rows that refer to a manifest of that size.
+func (a *audit) owners(id, extents, size uint64, rows int64) {
+	a.tally.add(pairManifest, fmt.Sprintf("%d (%d extents, %d bytes)", id, extents, size), rows)
 }
 
-// chunks reads the rows of a manifest, which must be numbered from first on. It returns their extents and bytes.
-func (a *audit) chunks(owner string, id uint64, first uint32) (extents, size uint64) {
-	next := first
+// chunks checks that a manifest's rows are consecutive, from the first, or for garbage from the next to release.
+func (a *audit) chunks(id uint64) {
+	var extents, size uint64
+	first, garbage := a.c.ix.Get(idKey(prefixGarbage, id))
+	next, _ := parseHex(first, 8)
 	a.c.ascend(idKey(prefixManifest, id)+"/", func(rest, value string) bool {
-		row := &messages.ManifestRow{}
-		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
-		if rest != hex(uint64(next), 8) || extents%ManifestChunkExtents != 0 {
-			a.problem("manifest %d of %q has row %s where chunk %d should follow full ones", id, owner, rest, next)
+		if rest != hex(next, 8) || extents%ManifestChunkExtents != 0 {
+			a.problem("manifest %d has row %s where chunk %d should follow full ones", id, rest, next)
 			return false
 		}
+		row := &messages.ManifestRow{}
+		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
 		for _, e := range row.Extents {
 			extents, size = extents+1, size+e.BodyBytes
 		}
 		next++
 		return true
 	})
-	return extents, size
-}
-
-// owns checks the manifest to which a row refers.
-func (a *audit) owns(key string, id, extents, size uint64) {
-	a.named(id, 1)
-	if found, bytes := a.chunks(key, id, 0); found != extents || bytes != size {
-		a.problem("manifest %d of %q holds %d extents with %d bytes instead of %d with %d", id, key, found, bytes,
-			extents, size)
-	}
-}
-
-// garbageRow checks that a manifest continues at the next row to release, if it has any.
-func (a *audit) garbageRow(key, rest, value string) {
-	id, okID := parseHex(rest, 16)
-	first, okFirst := parseHex(value, 8)
-	if !okID || !okFirst {
-		a.problem("garbage row %q holds %q", key, value)
-	} else if extents, _ := a.chunks(key, id, uint32(first)); extents > 0 {
-		a.named(id, 1)
+	if !garbage {
+		a.owners(id, extents, size, -1-int64(a.c.sharers(id)))
 	}
 }
 
@@ -154,7 +140,7 @@ func (a *audit) fileRow(key, rest, value string) {
 		a.problem("file %q has tier %d", key, row.Tier)
 	}
 	if row.Manifest != 0 {
-		a.owns(key, row.Manifest, row.ManifestExtents, row.SizeBytes)
+		a.owners(row.Manifest, row.ManifestExtents, row.SizeBytes, 1)
 		if len(row.Extents) > 0 || row.ManifestExtents <= MaxInlineExtents {
 			a.problem("file %q has a manifest of %d extents and %d inline", key, row.ManifestExtents, len(row.Extents))
 		}
@@ -222,7 +208,7 @@ func (a *audit) manifestRow(key, rest, value string) {
 	}
 	if number != a.manifest {
 		a.manifest = number
-		a.named(id, -1)
+		a.chunks(id)
 	}
 	if n := len(row.Extents); n == 0 || n > ManifestChunkExtents {
 		a.problem("row %q holds %d extents", key, n)

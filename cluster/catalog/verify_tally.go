@@ -15,8 +15,12 @@ var (
 		"the idempotency key of %q has no age row (%d missing)",
 		"age row %q names an idempotency key whose row does not name it (%d)",
 	}
-	pairCharge   = &pairing{"the shared charge %q counts %d rows too few", "the shared charge %q counts %d rows too many"}
-	pairManifest = &pairing{"manifest %s is named by %d rows too many", "manifest %s is named by %d rows too few"}
+	pairCharge = &pairing{
+		"the shared charge %q counts %d rows too few", "the shared charge %q counts %d rows too many",
+	}
+	pairManifest = &pairing{
+		"manifest %s is missing, differs, or is named by %d rows too many", "manifest %s is named by %d rows too few",
+	}
 )
 
 // fact is something that one row calls for, and another supplies.

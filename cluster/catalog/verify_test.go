@@ -90,13 +90,16 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		"manifest smaller": {fileRow(big, func(f *messages.FileRow) { f.SizeBytes-- }), "manifest 8"},
 		"manifest named twice": {func(_ *testing.T, r *rig) {
 			r.ix.Set("f/default\x00/twice", r.ix.rows[big])
-		}, "manifest 8 is named by 1 rows too many"},
+		}, "named by 1 rows too many"},
 		"manifest named by none": {func(_ *testing.T, r *rig) { r.ix.Delete(big) }, "rows too few"},
 		"manifest chunk gone":    {func(_ *testing.T, r *rig) { r.ix.Delete(manifest) }, "manifest 8"},
+		"share key":              {func(_ *testing.T, r *rig) { r.ix.Set("M/x", hex16(1)) }, "share row"},
+		"share of 0":             {func(_ *testing.T, r *rig) { r.ix.Set("M/"+hex16(8), hex16(0)) }, "share row"},
+		"share of nothing":       {func(_ *testing.T, r *rig) { r.ix.Set("M/"+hex16(99), hex16(1)) }, "share row"},
 		"manifest key":           {func(_ *testing.T, r *rig) { r.ix.Set("m/x", "") }, "not that of a manifest"},
 		"garbage position": {func(_ *testing.T, r *rig) {
 			r.ix.Set("g/000000000000000a", "00000000")
-		}, "manifest 10 of \"g/"},
+		}, "manifest 10 has row"},
 		"garbage forgotten": {func(_ *testing.T, r *rig) {
 			r.ix.Delete("g/000000000000000a")
 		}, "rows too few"},
@@ -167,8 +170,8 @@ func TestVerify_NoticesRowsWithoutTheirCounterparts(t *testing.T) {
 	charge := encode(t, &messages.SharedChargeRow{Rows: 2})
 	short := encode(t, &messages.ManifestRow{Extents: []*messages.Extent{{Volume: 1}}})
 	for says, rows := range map[string]map[string]string{
-		"garbage manifest 10 is shared":         {"M/" + hex16(10): hex16(1)},
-		"manifest 8 is named by 1 rows too few": {"M/" + hex16(8): hex16(1)},
+		"is missing or garbage":                 {"M/" + hex16(10): hex16(1)},
+		"is named by 1 rows too few":            {"M/" + hex16(8): hex16(1)},
 		"counts 2 rows too many":                {"G/" + hex16(1) + "default": charge},
 		"no schedule has the deadline row":      {"d/x": ""},
 		"has no row (1 missing)":                {"k/f/default\x00/a": deadline},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 
@@ -106,7 +107,7 @@ type check struct {
 	report *Report
 
 	scratch *lsm.Scratch
-	index   kv.Index
+	index   kv.Stored
 	catalog *catalog.Catalog
 	volumes *volume.Store
 	rows    map[uint64]*messages.VolumeRow
@@ -135,6 +136,9 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 	}
 	c.checkVolumes()
 	c.checkFiles()
+	if err := c.index.Err(); err != nil { // it would look like damaged files
+		return fmt.Errorf("%w: %w", lsm.ErrScratch, err)
+	}
 	c.scanVolumes()
 	return nil
 }
