@@ -147,7 +147,8 @@ func (l loader) build(open func(vfs.FS, uint64, func([]kv.Pair) error) *snapshot
 			return nil
 		})
 		defer r.Close()
-		for done, reportedAt := false, l.rt.Now(); !done; {
+		began := l.rt.Now()
+		for done, reportedAt := false, began; !done; {
 			if done, err = r.Next(); err != nil {
 				return err
 			}
@@ -155,6 +156,9 @@ func (l loader) build(open func(vfs.FS, uint64, func([]kv.Pair) error) *snapshot
 				reportedAt = now
 				l.log.Info("building the index from a snapshot", "percent", r.Percent(), "rows", ix.Len())
 			}
+		}
+		if l.rt.Now().Sub(began) >= progressEvery {
+			l.log.Info("checking the new index, which takes about as long as building it", "rows", ix.Len())
 		}
 		state.ix, state.cat, state.meta, state.term = ix, rules.NewAs(ix, l.cfg.Knows), r.Meta(), r.Meta().Term
 		if err := proto.Unmarshal(state.meta.Conf, state.conf); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -90,7 +91,10 @@ func TestIndex_ALongRebuildReportsItsProgress(t *testing.T) {
 	}
 	var last report
 	reports := 0
-	for line := range bytes.Lines(logged.Bytes()) {
+	lines := slices.Collect(bytes.Lines(logged.Bytes()))
+	require.NotEmpty(t, lines, "a long rebuild reports no progress")
+	assert.Contains(t, string(lines[len(lines)-1]), "checking the new index")
+	for _, line := range lines[:len(lines)-1] {
 		var next report
 		require.NoError(t, json.Unmarshal(line, &next))
 		require.Equal(t, "building the index from a snapshot", next.Msg)

@@ -53,10 +53,12 @@ func (s *sources) base(backup Dir) (best *base, err error) {
 		}
 	}
 	for _, d := range s.dirs {
+		s.step("reading the log of " + d.name)
 		consider("the log of "+d.name, d.fromLog(s.scratch), nil)
 	}
 	for _, c := range archive.Candidates(s.sorted()) {
 		if best.before(c.Generation, c.Reaches) {
+			s.step(fmt.Sprintf("loading the checkpoint at %d", c.Index))
 			b, err := s.fromCheckpoint(c.Item)
 			consider(fmt.Sprintf("the checkpoint at %d", c.Index), b, err)
 		}
@@ -91,6 +93,7 @@ func (s *sources) fromCheckpoint(c archive.Item) (*base, error) {
 }
 
 func (s *sources) fromBackup(file Dir) (*base, error) {
+	s.step("loading " + file.Name)
 	b, err := load(s.op, s.scratch, snapshot.LoadFile, file.FS, file.Name)
 	if err != nil {
 		return nil, err
@@ -159,6 +162,7 @@ func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.F
 
 // replay applies the journal until no readable segment has the next entry. Nothing after such a gap may be applied.
 func (s *sources) replay(b *base) error {
+	s.step("replaying the journal")
 	items := s.sorted()
 	segments, _ := archive.Follow(items, b.generation(), b.cat.Applied())
 	var damaged archive.Item // the unreadable segment that reaches furthest

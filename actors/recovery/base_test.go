@@ -22,7 +22,8 @@ type segment struct {
 
 // replayed applies segments to a catalog at log index 1. It returns the index that it reaches, and the notes.
 func replayed(t *testing.T, segments []segment) (uint64, []string) {
-	b, s := &base{cat: catalog.New(kv.NewIndex())}, &sources{items: make(map[archive.Item][]piece)}
+	b := &base{cat: catalog.New(kv.NewIndex())}
+	s := &sources{items: make(map[archive.Item][]piece), step: func(string) {}}
 	_, err := b.cat.Apply(1, &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: &messages.Bootstrap{
 		ClusterId: "c", ReplicationFactor: 2, ClusterVersion: upgrade.Newest,
 	}}})

@@ -32,6 +32,7 @@ func (s *sources) install(opt Options, b *base) (err error) {
 	if !opt.Apply {
 		return nil
 	}
+	s.step("writing the new log")
 	for i, d := range slices.Backward(s.dirs) {
 		if report.Dirs[i].Aside, err = d.setLogAside(report.Generation); err != nil {
 			return err

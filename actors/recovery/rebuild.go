@@ -49,6 +49,7 @@ func (b *base) nextGeneration(generation uint64, fork string, first model.NodeID
 
 // describe adds to the report what is in the catalog, and which workers and files are absent.
 func (s *sources) describe(cat *catalog.Catalog) {
+	s.step("looking for files whose content is elsewhere")
 	report := &s.report
 	ends := make(map[uint64]uint64) // of the longest copy of each volume
 	for _, d := range s.dirs {

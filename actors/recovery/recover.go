@@ -39,7 +39,9 @@ type Options struct {
 	// RaiseVersion recovers even if that raises a cluster version that upgrade.hold keeps.
 	RaiseVersion bool
 	// Stop interrupts the recovery when it is closed, unless the catalog is already rebuilt. It may be nil.
-	Stop    <-chan struct{}
+	Stop <-chan struct{}
+	// Step is told what the recovery does next. It may be nil.
+	Step    func(doing string)
 	Random  io.Reader
 	Now     time.Time
 	Apply   bool // false: only report what would be done

@@ -38,11 +38,15 @@ type sources struct {
 	opened  []io.Closer
 	report  Report
 	scratch *lsm.Scratch
+	step    func(doing string)
 }
 
 // withSources opens the directories, calls do, and closes them. It returns a report if do has begun to describe them.
 func withSources(opt Options, do func(*sources) error) (*Report, error) {
-	s := &sources{op: op, items: make(map[archive.Item][]piece)}
+	s := &sources{op: op, items: make(map[archive.Item][]piece), step: opt.Step}
+	if s.step == nil {
+		s.step = func(string) {}
+	}
 	err := s.openAll(opt)
 	if err == nil {
 		err = lsm.WithScratch(catalog.LargeTables, func(scratch *lsm.Scratch) error {
@@ -128,6 +132,7 @@ func (s *sources) open(d Dir, opt Options) error {
 
 // survey finds the parts of the archive by the names in their records, because there is no catalog yet.
 func (s *sources) survey() {
+	s.step("searching the volumes for checkpoints and the journal")
 	for _, d := range s.dirs {
 		for _, v := range d.states {
 			if v.Damage != "" {

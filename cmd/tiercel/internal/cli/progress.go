@@ -101,14 +101,33 @@ func (a *App) retryNotes() func(error, time.Duration) {
 		defer mu.Unlock()
 		if time.Since(last) >= 5*time.Second {
 			last = time.Now()
-			if IsTerminal(a.Stderr) {
-				fmt.Fprint(a.Stderr, "\r\x1b[K") // erase the progress bar, which is redrawn below
-			}
 			next := "trying again in " + wait.Round(10*time.Millisecond).String()
 			if wait == 0 {
 				next = "trying another node"
 			}
-			a.Notef("%s; %s", tiercel.Message(err), next)
+			a.noteOverBar("%s; %s", tiercel.Message(err), next)
+		}
+	}
+}
+
+// noteOverBar is Notef, but first erases a progress bar. The bar is redrawn below the note.
+func (a *App) noteOverBar(format string, args ...any) {
+	if IsTerminal(a.Stderr) {
+		fmt.Fprint(a.Stderr, "\r\x1b[K")
+	}
+	a.Notef(format, args...)
+}
+
+// slowStep is how long a step lasts before SlowSteps names it.
+const slowStep = 3 * time.Second
+
+// SlowSteps returns a function that begins the next step of a command, or ends the last one if its argument is "". A
+// step that takes long is named on standard error.
+func (c *Call) SlowSteps() func(doing string) {
+	stop := func() bool { return false }
+	return func(doing string) {
+		if stop(); doing != "" && !c.Quiet && !c.JSON {
+			stop = time.AfterFunc(slowStep, func() { c.noteOverBar("%s", doing) }).Stop
 		}
 	}
 }

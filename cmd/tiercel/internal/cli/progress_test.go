@@ -2,9 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -41,4 +43,23 @@ func (l *lockedBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
+}
+
+func TestSlowSteps_NamesOnlyThoseThatTakeLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		notes, stderr := io.Pipe()
+		step := (&Call{App: &App{Stderr: stderr}}).SlowSteps()
+		go func() {
+			for doing, takes := range map[string]time.Duration{"slow": 2 * slowStep, "quick": slowStep / 2} {
+				step(doing)
+				<-time.After(takes) // virtual
+			}
+			step("last")
+			step("")
+			<-time.After(2 * slowStep)
+			stderr.Close()
+		}()
+		text, _ := io.ReadAll(notes)
+		assert.Equal(t, "tiercel: slow\n", string(text))
+	})
 }

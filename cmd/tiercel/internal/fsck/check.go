@@ -20,6 +20,9 @@ import (
 
 const op = "fsck"
 
+// Interrupted is Report.Incomplete of a check whose context has ended. Its other fields may be partial.
+const Interrupted = "interrupted"
+
 // Watch receives the progress of a check, from several goroutines.
 type Watch interface {
 	// Found adds files and bytes to the total.
@@ -35,6 +38,7 @@ type Options struct {
 	Jobs  int  // files checked at a time
 	Quick bool // leave the content unread
 	Watch Watch
+	Step  func(doing string) // is told what the check does next; may be nil
 }
 
 // Check checks the data directory dir. An error means that it could not be checked at all: not_found if it is not a
@@ -63,6 +67,9 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 	if err := mustHoldData(below); err != nil {
 		return nil, err
 	}
+	if o.Step == nil {
+		o.Step = func(string) {}
+	}
 	over := newOverlay(below)
 	// Its writes (the number of this start, empty directories) stay in the overlay.
 	dir, err := datadir.Open(over, rand.Reader, false)
@@ -77,7 +84,7 @@ func checkFS(ctx context.Context, below vfs.FS, o Options) (_ *Report, err error
 		return nil, err
 	}
 	if ctx.Err() != nil {
-		c.report.Incomplete = "interrupted"
+		c.report.Incomplete = Interrupted
 	}
 	return c.report, nil
 }
@@ -117,9 +124,11 @@ type check struct {
 
 func (c *check) run(scratch *lsm.Scratch) (err error) {
 	c.scratch, scratch.Stop = scratch, c.ctx.Done()
+	c.o.Step("loading the snapshot")
 	if err := c.loadCatalog(); err != nil {
 		return err
 	}
+	c.o.Step("opening the volumes")
 	if c.volumes, err = c.openVolumes(); err != nil {
 		return err
 	}
@@ -131,9 +140,11 @@ func (c *check) run(scratch *lsm.Scratch) (err error) {
 		c.scanVolumes()
 		return nil
 	}
+	c.o.Step("checking the catalog")
 	for _, problem := range c.catalog.Verify() {
 		c.report.add(Problem{Kind: KindCatalog, Message: problem})
 	}
+	c.o.Step("checking the files")
 	c.checkVolumes()
 	c.checkFiles()
 	if err := c.index.Err(); err != nil { // it would look like damaged files

@@ -59,6 +59,7 @@ func (c *check) loadCatalog() error {
 		return nil
 	}
 	c.report.Snapshot, c.report.Applied = meta.Index, meta.Index
+	c.o.Step("replaying the log")
 	c.replay(meta)
 	return nil
 }

@@ -117,6 +117,7 @@ func (c *check) scanVolumes() {
 	if c.o.Quick {
 		return
 	}
+	c.o.Step("checking the volumes")
 	for id, state := range c.states {
 		if c.ctx.Err() != nil {
 			return

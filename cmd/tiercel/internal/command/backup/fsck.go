@@ -27,13 +27,14 @@ are normal: deletes and replacements leave them behind.`,
 		Example: `  tiercel fsck --data-dir /srv/tiercel
   tiercel fsck --data-dir /srv/tiercel --quick --output json`,
 	}, func(c *cli.Call) error {
-
 		var watch fsck.Watch = transfer.Silent{}
 		stop := func() {}
 		if !quick {
 			watch, stop = c.WatchProgress("checking")
 		}
-		report, err := fsck.Check(c.Context(), dir, fsck.Options{Jobs: c.Jobs, Quick: quick, Watch: watch})
+		step := c.SlowSteps()
+		report, err := fsck.Check(c.Context(), dir, fsck.Options{Jobs: c.Jobs, Quick: quick, Watch: watch, Step: step})
+		step("")
 		stop()
 		if err = c.Show(report, err, func() { printFsck(c, report) }); err == nil && !report.Clean() {
 			return cli.ErrReported
@@ -95,6 +96,10 @@ func fsckFiles(r *fsck.Report) string {
 func fsckTable(c *cli.Call, r *fsck.Report) {
 	row := cli.RowPrinter(c, 9)
 	row("node", "%s of cluster %s", r.NodeID, r.ClusterID)
+	if r.Incomplete == fsck.Interrupted {
+		row("result", "incomplete: %s, after %s", r.Incomplete, cli.Count(r.ProblemsCounted, "problem"))
+		return
+	}
 	row("catalog", "%s", fsckCatalog(r))
 	orphaned := ""
 	if withCatalog(r) {

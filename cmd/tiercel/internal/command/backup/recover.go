@@ -156,8 +156,9 @@ func runRecovery(
 			return err
 		}
 	}
-	opt.Now, opt.Stop = time.Now(), c.Context().Done()
+	opt.Now, opt.Stop, opt.Step = time.Now(), c.Context().Done(), c.SlowSteps()
 	report, err := run(opt)
+	opt.Step("")
 	if report == nil {
 		return err
 	}
