@@ -77,14 +77,20 @@ func TestLinkRelease_AStampIsSmall(t *testing.T) {
 	assert.Equal(t, "bad_field", b.do(offer(record)).Details["reason"])
 }
 
+// receiverAt returns the receiving end of a link, at a cluster version.
+func receiverAt(t *testing.T, version uint32) *rig {
+	r, boot := emptyRig(t), bootstrap()
+	boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
+	r.mustDo(boot)
+	r.mustDo(createLink(&messages.LinkScope{
+		Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
+	}, "a"))
+	return r
+}
+
 func TestLinkRelease_AnOlderOfferIsIgnoredBeforeItsVersion(t *testing.T) {
 	for version, want := range map[uint32]uint64{upgrade.LastOffer - 1: 2, upgrade.LastOffer: 1} {
-		r, boot := emptyRig(t), bootstrap()
-		boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
-		r.mustDo(boot)
-		r.mustDo(createLink(&messages.LinkScope{
-			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
-		}, "a"))
+		r := receiverAt(t, version)
 		x := &messages.Release{Name: "one", Id: release.Hash("one")}
 		newer := r.announce(x)
 		newer.Stamp.TimeUs = 2
@@ -99,12 +105,7 @@ func TestLinkRelease_AnOlderOfferIsIgnoredBeforeItsVersion(t *testing.T) {
 // An older master passes on the fields that it does not know, and accepts the stamp.
 func TestLinkRelease_AnActivationIsNotCheckedBeforeItsVersion(t *testing.T) {
 	for version, accepted := range map[uint32]bool{upgrade.Releases - 1: true, upgrade.Releases: false} {
-		r, boot := emptyRig(t), bootstrap()
-		boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
-		r.mustDo(boot)
-		r.mustDo(createLink(&messages.LinkScope{
-			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
-		}, "a"))
+		r := receiverAt(t, version)
 		stamp := &messages.LinkStamp{Link: 7, TimeUs: 1, Activation: &messages.LinkStamp{}}
 		assert.Equal(t, accepted, r.do(offer(&messages.LinkEntry{Path: "/m/f", Stamp: stamp})).Code == "", version)
 	}
