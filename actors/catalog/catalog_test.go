@@ -321,3 +321,14 @@ func TestBacklog_LargeEntriesShortenATurn(t *testing.T) {
 	batch, _ := b.take(turnEntries)
 	assert.Len(t, batch, 2)
 }
+
+func TestCatalog_ContinuesAfterAnEntryThatExceedsItsTurn(t *testing.T) {
+	r := newRig(t, 1, 0)
+	m := r.members[0]
+	m.catchUp()
+	repeated := &messages.LogEntry{Index: r.last(), Data: make([]byte, turnEntries*entryBytes)}
+	r.sessions(1)
+	m.ask(&messages.ApplyEntries{Term: 2, Entries: []*messages.LogEntry{repeated}})
+	m.feed(r.last(), r.last())
+	r.until("no further turn begins", func() bool { return m.status().Applied == r.last() })
+}

@@ -100,6 +100,8 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		"garbage position": {func(_ *testing.T, r *rig) {
 			r.ix.Set("g/000000000000000a", "00000000")
 		}, "manifest 10 has row"},
+		"garbage key":   {func(_ *testing.T, r *rig) { r.ix.Set("g/x", "00000000") }, "garbage row"},
+		"garbage value": {func(_ *testing.T, r *rig) { r.ix.Set("g/"+hex16(99), "x") }, "garbage row"},
 		"garbage forgotten": {func(_ *testing.T, r *rig) {
 			r.ix.Delete("g/000000000000000a")
 		}, "rows too few"},

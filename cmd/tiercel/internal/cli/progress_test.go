@@ -63,3 +63,16 @@ func TestSlowSteps_NamesOnlyThoseThatTakeLong(t *testing.T) {
 		assert.Equal(t, "tiercel: slow\n", string(text))
 	})
 }
+
+func TestSlowSteps_AreNotNamedWithQuietOrJSON(t *testing.T) {
+	for _, quiet := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			stderr := &lockedBuffer{}
+			c := &Call{App: &App{Stderr: stderr}}
+			c.Quiet, c.JSON = quiet, !quiet
+			c.SlowSteps()("slow")
+			<-time.After(2 * slowStep) // virtual
+			assert.Empty(t, stderr.String())
+		})
+	}
+}
