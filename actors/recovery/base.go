@@ -26,7 +26,6 @@ type base struct {
 	cat     *catalog.Catalog
 	from    uint64 // log index of the checkpoint, backup or snapshot
 	term    uint64
-	conf    []byte    // encoded voters of the snapshot
 	written time.Time // of the newest command
 }
 
@@ -151,7 +150,7 @@ func load[Name any](op string, scratch *lsm.Scratch, read loader[Name], fs vfs.F
 		return nil
 	})
 	if err == nil {
-		b.cat, b.from, b.term, b.conf = catalog.New(b.ix), meta.Index, meta.Term, meta.Conf
+		b.cat, b.from, b.term = catalog.New(b.ix), meta.Index, meta.Term
 		err = b.cat.Resume(meta.Index, meta.StateHash)
 	}
 	if err != nil {

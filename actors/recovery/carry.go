@@ -28,7 +28,9 @@ func Export(opt Options, w io.Writer) (count int, err error) {
 }
 
 func (s *sources) export(out *tar.Writer) (count int, err error) {
+	s.step("writing the pieces")
 	for _, item := range s.sorted() {
+		s.scratch.Poll()
 		body, err := s.read(item)
 		if err != nil {
 			continue // another machine may have an intact copy

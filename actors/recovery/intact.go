@@ -16,6 +16,7 @@ func (s *sources) refuseIntact(worker bool) error {
 		if d.node.Joined && !d.node.HeldLog {
 			continue // it never was a member
 		}
+		s.step("reading the log of " + d.name)
 		if end, err := ReadLog(op, d.dir.FS, d.node, true); err == nil && len(end.Conf.Voters) > 0 {
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 			logs = append(logs, d)

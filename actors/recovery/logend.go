@@ -2,18 +2,19 @@ package recovery
 
 import (
 	"cmp"
-	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/datadir"
-	"tiercel/store/kv/lsm"
+	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 	"tiercel/store/wal"
 )
@@ -45,19 +46,15 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
 				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
-	var b base
-	err = withNewestSnapshot(op, fs, func(loaded *base) error { b = *loaded; return nil })
-	if errors.Is(err, lsm.ErrScratch) {
-		return nil, err
-	}
-	if err != nil {
+	meta, found := newestIntact(fs)
+	if !found {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
 				"`tiercel workers`) or on a voter. "+
 				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
 	}
-	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: b.term}, b.from
-	if err := proto.Unmarshal(b.conf, end.Conf); err != nil {
+	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
+	if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {
 		return nil, model.Errorf(model.CodeCorrupt, op, "the voters in snapshot %d cannot be read: %w", snapshot, err)
 	}
 	before := logconf.Takeover{At: node.TakenOverAt, Self: node.RaftID}
@@ -83,6 +80,18 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 		err = datadir.RefuseShortLog(fs, node, end.Last)
 	}
 	return end, err
+}
+
+// newestIntact describes the newest snapshot whose checksums and state hash are right. It needs no index.
+func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool) {
+	indexes, _ := snapshot.List(fs)
+	for _, index := range slices.Backward(indexes) {
+		var rows catalog.Hasher
+		if meta, err := snapshot.Load(fs, index, rows.Add); err == nil && rows.Matches(meta.StateHash) {
+			return meta, true
+		}
+	}
+	return snapshot.Meta{}, false
 }
 
 // applyLog applies the entries of the log after the present state, up to an entry. before, if not nil, is called with

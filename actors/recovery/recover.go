@@ -126,8 +126,7 @@ func (s *sources) recover(opt Options) error {
 		return err
 	}
 	if opt.Apply {
-		s.scratch.Poll()
-		s.scratch.Stop = nil // the directories may change from here on
+		s.beginChanges()
 	}
 	if opt.restore { // only now, so that a bad backup leaves nothing behind
 		if err := s.open(opt.Dirs[0], opt); err != nil {
@@ -152,6 +151,12 @@ func (s *sources) recover(opt Options) error {
 	return s.install(opt, base)
 }
 
+// beginChanges is the last point at which an interrupt ends the work.
+func (s *sources) beginChanges() {
+	s.scratch.Poll()
+	s.scratch.Stop = nil
+}
+
 // AsWorker makes workers of the directories of stopped nodes whose logs cannot be used: a log is lost or damaged and
 // the cluster continues without it, or the cluster was recovered or restored elsewhere. It sets the logs aside and
 // keeps the volumes.
@@ -166,6 +171,7 @@ func AsWorker(opt Options) (*Report, error) {
 					"id, which replaces the old one", d.name)
 			}
 		}
+		s.beginChanges()
 		return s.install(opt, nil)
 	})
 }

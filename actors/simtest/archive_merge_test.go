@@ -161,8 +161,15 @@ func TestRecover_AnInterruptChangesNothing(t *testing.T) {
 	opt.Stop = stop
 	_, err := recovery.Recover(opt)
 	require.ErrorContains(t, err, "interrupted")
-	report, err := recovery.Recover(p.story.recoverOptions(p.host, true))
+	_, err = recovery.AsWorker(opt)
+	require.ErrorContains(t, err, "interrupted")
+	_, err = recovery.Export(opt, io.Discard)
+	require.ErrorContains(t, err, "interrupted")
+	var steps []string
+	opt.Stop, opt.Step = nil, func(doing string) { steps = append(steps, doing) }
+	report, err := recovery.Recover(opt)
 	require.NoError(t, err)
+	require.Subset(t, steps, []string{"replaying the journal", "writing the new log"})
 	require.EqualValues(t, 2, report.Generation)
 	p.comeBack(p.host)
 	p.requireAll(want)

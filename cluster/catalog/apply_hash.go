@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
+
+	"tiercel/store/kv"
 )
 
 // multiset is the state hash: the sum, modulo 2^64 in each of two halves, of a hash of every row. A sum does not depend
@@ -30,6 +33,20 @@ func (m *multiset) bytes() []byte {
 	out = binary.BigEndian.AppendUint64(out, m.hi)
 	return binary.BigEndian.AppendUint64(out, m.lo)
 }
+
+// Hasher computes the state hash of rows that are in no index, such as those of a snapshot. The zero value is ready.
+type Hasher struct{ sum multiset }
+
+// Add adds rows. It never fails.
+func (h *Hasher) Add(pairs []kv.Pair) error {
+	for _, p := range pairs {
+		h.sum.add(p.Key, p.Value)
+	}
+	return nil
+}
+
+// Matches reports whether the rows have that hash. An empty hash, as in the first snapshot, matches all rows.
+func (h *Hasher) Matches(hash []byte) bool { return len(hash) == 0 || bytes.Equal(hash, h.sum.bytes()) }
 
 // rowHash hashes key and value separately, so that bytes cannot move from one to the other unnoticed, and combines them
 // differently in each half.

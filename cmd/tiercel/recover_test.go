@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bytes"
+	"context"
 	"crypto/rand"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -89,4 +92,20 @@ func TestOfflineCommands_TakeTheDataDirectoryFromAConfigFile(t *testing.T) {
 		assert.Equal(t, cli.ExitUsage, o.status, command)
 		assert.Contains(t, o.stderr, "data-dir ("+file+"): must name a directory", command)
 	}
+}
+
+func TestFsck_AfterAnInterruptItClaimsNothingAboutTheFiles(t *testing.T) {
+	dir := t.TempDir()
+	fs, err := vfs.NewDirFS(dir)
+	require.NoError(t, err)
+	data, err := actors.OpenData(fs, rand.Reader, true)
+	require.NoError(t, err)
+	require.NoError(t, data.Close())
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	var stdout bytes.Buffer
+	a := &cli.App{Stdout: &stdout, Stderr: io.Discard}
+	assert.Equal(t, cli.ExitFailed, a.Run(ctx, rootCommand(), []string{"fsck", "--data-dir", dir}))
+	assert.Contains(t, stdout.String(), "incomplete: interrupted")
+	assert.NotContains(t, stdout.String(), "files")
 }

@@ -169,9 +169,10 @@ func runRecovery(
 // exportPieces writes the pieces of checkpoint and journal to a file.
 func exportPieces(c *cli.Call, opt recovery.Options, target string) error {
 	var count int
+	opt.Stop, opt.Step = c.Context().Done(), c.SlowSteps()
 	err := atomicfile.Write(target, func(f *os.File) (err error) {
 		count, err = recovery.Export(opt, f)
-		if err == nil && count == 0 {
+		if opt.Step(""); err == nil && count == 0 {
 			err = model.Errorf(model.CodeNotFound, "recover",
 				"there is no piece of a checkpoint or journal in these directories, so nothing was written; "+
 					"export from the directories of other nodes")
