@@ -176,7 +176,8 @@ func (t *tree) children() []node.Child {
 			return raftlog.New(raftlog.Config{
 				RaftID: id.RaftID, Tick: opt.Tick, HeartbeatTicks: opt.HeartbeatTicks, ElectionTicks: opt.ElectionTicks,
 				SnapshotEveryBytes: opt.SnapshotEveryBytes, OpenWAL: data.openWAL, ReadIndex: data.Lookups.SetReadIndex,
-				Takeover: takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
+				Published: data.Lookups.Published,
+				Takeover:  takeover, Identity: data.Dir.Identity, UpdateNode: data.Dir.UpdateNode,
 				MarkLog: data.Dir.MarkLog, MemoryBytes: opt.LogMemoryBytes,
 			})
 		}},

@@ -70,6 +70,11 @@ func (d *Direct) SetReadIndex(index uint64) { d.readIndex.Store(index) }
 // Shown returns the applied index of the newest direct lookup.
 func (d *Direct) Shown() uint64 { return d.shown.Load() }
 
+// Published returns the highest applied index of any view so far.
+func (d *Direct) Published() uint64 {
+	return max(d.newest.Load(), d.shown.Load()) // a view can be read just before newest is raised
+}
+
 // Stat returns the reply that the gateway would give, or nil if the caller must send m to the gateway.
 func (d *Direct) Stat(m *messages.Stat) (reply *messages.StatReply) {
 	index, newest := d.readIndex.Load(), d.newest.Load()

@@ -20,6 +20,7 @@ func TestDirect_NeverShowsLessThanBeforeARestart(t *testing.T) {
 	m.node.Crash(false) // the rig keeps m.direct, as a restart of the actor does
 	m.node.Restart()
 	require.Equal(t, index, m.where())
+	require.Equal(t, index+1, m.direct.Published(), "a listing would go back in time")
 	require.Nil(t, m.direct.Stat(stat), "it goes back in time")
 	m.catchUp()
 	require.NotNil(t, m.direct.Stat(stat))

@@ -27,8 +27,10 @@ type Config struct {
 	// OpenWAL opens the write-ahead log. It first closes the one that this actor had open before a restart, so that two
 	// never write to the same directory.
 	OpenWAL func() (*wal.Log, *wal.Recovery, error)
-	// ReadIndex, if not nil, is called with the commit index while reads need no quorum check, else with 0.
+	// ReadIndex is called with the least index that a read must see while reads need no quorum check, else with 0.
 	ReadIndex func(index uint64)
+	// Published returns the highest index of which the catalog may have told anyone, also before it was restarted.
+	Published func() uint64
 	// Identity reads node.yaml, and UpdateNode changes it.
 	Identity   func() datadir.NodeFile
 	UpdateNode func(func(*datadir.NodeFile)) error
@@ -117,9 +119,6 @@ type heldRead struct {
 
 // New makes the actor.
 func New(cfg Config) *Log {
-	if cfg.ReadIndex == nil {
-		cfg.ReadIndex = func(uint64) {}
-	}
 	return &Log{
 		cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(),
 		history: newHistory(),
@@ -132,27 +131,21 @@ type retryDisk struct{}
 // Receive handles one message. Meanwhile there is no read index, because any message may add voters or end leadership.
 func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	l.cfg.ReadIndex(0)
-	hadLearners := len(l.conf.GetLearners()) > 0
+	wasShared := !l.alone() || len(l.conf.GetLearners()) > 0
 	l.handle(ctx, msg)
-	// The only voter is its own quorum. Raft answers its ReadIndex in the same way.
-	if l.leading && l.ownTermDone && l.alone() && !l.history.givingUp {
-		if l.directIndex == 0 || hadLearners || len(l.conf.GetLearners()) > 0 {
-			l.directIndex = l.loneReadIndex()
-		}
-		l.cfg.ReadIndex(l.directIndex)
-	} else {
+	// The only voter is its own quorum. Its read index covers the commit index that other nodes may have received,
+	// because they serve reads. That is ahead of l.committed while a change of the voters waits for the disk.
+	switch {
+	case !l.leading || !l.ownTermDone || !l.alone() || l.history.givingUp:
 		l.directIndex = 0
+	case len(l.conf.GetLearners()) > 0:
+		l.directIndex = max(l.committed, l.state.GetCommit())
+	case wasShared: // messages to the removed nodes may still be unsent
+		l.directIndex = l.node.BasicStatus().GetCommit()
+	case l.directIndex == 0:
+		l.directIndex = l.committed
 	}
-}
-
-// loneReadIndex returns the read index of the only voter. It covers the commit index that learners may have received,
-// because they serve reads. That index is ahead of l.committed while a change of the voters waits for the disk, which
-// may be full. So without learners, reads do not wait for it.
-func (l *Log) loneReadIndex() uint64 {
-	if len(l.conf.GetLearners()) == 0 {
-		return l.committed
-	}
-	return max(l.committed, l.state.GetCommit())
+	l.cfg.ReadIndex(l.directIndex)
 }
 
 // handle has one line for each kind of message.
@@ -320,11 +313,10 @@ func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
 		l.refuseRead(ctx, read, model.CodeOverloaded, "too many reads wait for the master")
 	case !l.ownTermDone:
 		l.held = append(l.held, read)
-	case l.diskFull && l.alone():
-		// Raft waits for the disk. But a lone voter that has applied an entry of its term knows the commit index by
-		// itself.
+	case l.directIndex != 0:
+		// The only voter needs neither Raft, which may wait for a full disk, nor entries that nobody can know of yet.
 		ctx.Send(read.from, &messages.ReadIndexReply{
-			Header: &messages.Header{Request: read.request}, Index: l.loneReadIndex(), Term: l.term,
+			Header: &messages.Header{Request: read.request}, Index: max(l.directIndex, l.cfg.Published()), Term: l.term,
 		})
 	default:
 		l.startRead(read)

@@ -48,3 +48,20 @@ func TestLog_ALoneVoterWithAFullDiskReadsAtAnIndexThatItsCatalogReaches(t *testi
 	require.Nil(t, read.Error)
 	require.LessOrEqual(t, read.Index, m.now.applied, "reads would wait until the disk has room")
 }
+
+func TestLog_TheReadIndexOfALoneVoterIsWhatItsCatalogHasPublished(t *testing.T) {
+	r := newRig(t, 1, 1, 1)
+	m := r.leader()
+	first := m.propose()
+	r.until("it does not apply", func() bool { return m.applied(first) })
+	published := m.now.applied
+	m.log.cfg.Published = func() uint64 { return published }
+	second := m.propose()
+	r.until("it does not commit", func() bool { return m.applied(second) })
+
+	m.ask(&messages.ReadIndex{Header: &messages.Header{Request: 77}})
+	r.world.Run(time.Second)
+	read, _ := answerLeader[*messages.ReadIndexReply](m)
+	require.GreaterOrEqual(t, read.GetIndex(), published, "a read would miss an acknowledged write")
+	require.Less(t, read.GetIndex(), m.log.committed, "a read would wait for the backlog")
+}

@@ -137,6 +137,7 @@ func (m *member) boot(rt runtime.Runtime) error {
 func (m *member) config(rt runtime.Runtime) Config {
 	return Config{
 		ReadIndex: func(index uint64) { m.readIndex = index },
+		Published: func() uint64 { return m.now.applied },
 		RaftID:    m.id, Tick: rigTick, HeartbeatTicks: 10, ElectionTicks: 45, SnapshotEveryBytes: m.every,
 		MemoryBytes: rigMemoryBytes,
 		OpenWAL:     func() (*wal.Log, *wal.Recovery, error) { return m.open(rt.FS()) },

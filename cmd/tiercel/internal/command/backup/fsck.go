@@ -97,7 +97,7 @@ func fsckTable(c *cli.Call, r *fsck.Report) {
 	row := cli.RowPrinter(c, 9)
 	row("node", "%s of cluster %s", r.NodeID, r.ClusterID)
 	if r.Incomplete == fsck.Interrupted {
-		row("result", "incomplete: %s, after %s", r.Incomplete, cli.Count(r.ProblemsCounted, "problem"))
+		row("result", "incomplete: %s; problems so far: %d", r.Incomplete, r.ProblemsCounted)
 		return
 	}
 	row("catalog", "%s", fsckCatalog(r))
