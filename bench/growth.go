@@ -31,7 +31,7 @@ type growth struct {
 	stored
 }
 
-// stored describes the files of a server. With --keep it is saved beside the data directory.
+// stored describes the files of a server. With --keep it is saved next to the data directory.
 type stored struct {
 	Random bool
 	Files  uint64 // of batches

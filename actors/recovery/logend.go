@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"
@@ -33,7 +34,8 @@ const logChunk = 4 << 20
 // ReadLog reads the log of a stopped node to its end, as a start would. op is the operation for errors. Unless readOnly
 // is set, everything that was read is durable afterwards.
 //
-// Errors: conflict if the log is lost or has no intact snapshot; corrupt if it is damaged or has lost its end.
+// Errors: conflict if the log is lost, has no intact snapshot, or is for a newer program; corrupt if it is damaged or
+// has lost its end.
 func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *LogEnd, err error) {
 	lost, err := datadir.LostLog(fs, node)
 	if err != nil {
@@ -52,6 +54,11 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
 				"`tiercel workers`) or on a voter. "+
 				"If the cluster runs without this node, `tiercel recover --worker` keeps its volumes")
+	}
+	if meta.ClusterVersion > upgrade.Newest {
+		return nil, model.Errorf(model.CodeConflict, op,
+			"the cluster is at version %d and this program knows up to %d; use a newer one", meta.ClusterVersion,
+			upgrade.Newest)
 	}
 	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
 	if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {

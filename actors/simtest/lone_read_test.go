@@ -25,3 +25,30 @@ func TestStory_ALoneVoterReadsNothingOldWhileItsCatalogReplaysTheLog(t *testing.
 	}, time.Second))
 	require.Equal(t, "b", p.value("/b"), "stale read")
 }
+
+func TestStory_ALoneVoterReadsAfterItRebuiltAnIndexThatWasAheadOfItsLog(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 930, Nodes: 2, Still: true, StoredIndex: true})
+	t.Cleanup(p.story.closeIndexes)
+	master, standby := p.story.master(), p.story.standby()
+	p.host = master
+	master.tune = func(opt *actors.Options) { opt.SnapshotEveryBytes = 1 << 30 }
+	master.turnOff(true) // every second boot loses what the index has not flushed
+	master.turnOn()
+	p.waitReady()
+	p.story.world.Run(3 * time.Second)
+	before := p.putMany("before", 10)
+	p.story.world.Run(time.Second)
+	old := master.copyDisk()
+	p.putMany("after", 100)
+	standby.turnOff(false)
+	master.turnOff(false)
+	require.NoError(t, master.putBack(old.disk, "log", "snapshots"))
+	p.story.watch = newWatched()
+	master.turnOn()
+	p.waitReady()
+	p.story.world.Run(10 * time.Second)
+	require.Greater(t, master.data.Lookups.Published(), master.catalog.Applied(), "no index was ahead")
+	r := ask[*messages.StatReply](p, gatewayPath,
+		&messages.Stat{Header: p.header(), Tenant: clientTenant, Path: before[0]})
+	require.Nil(t, r.Error)
+}

@@ -118,7 +118,7 @@ func (a *App) noteOverBar(format string, args ...any) {
 	a.Notef(format, args...)
 }
 
-// slowStep is how long a step lasts before SlowSteps names it.
+// slowStep is how long a step lasts before SlowSteps reports it.
 const slowStep = 3 * time.Second
 
 // SlowSteps returns a function that begins the next step of a command, or ends the last one if its argument is "". A
