@@ -56,7 +56,7 @@ func walkHeaders(f vfs.File, id model.VolumeID, off, end int64, fn func(Record, 
 			if err := fn(h.record(nil), h.placed(uint64(off))); err != nil {
 				return err
 			}
-			off, p = off+int64(h.recordBytes()), p[min(len(p), int(h.recordBytes())):]
+			off, p = off+int64(h.recordBytes()), p[min(len(p), h.recordBytes()):]
 			continue
 		}
 		p = nil
