@@ -52,3 +52,18 @@ func TestStory_ALoneVoterReadsAfterItRebuiltAnIndexThatWasAheadOfItsLog(t *testi
 		&messages.Stat{Header: p.header(), Tenant: clientTenant, Path: before[0]})
 	require.Nil(t, r.Error)
 }
+
+func TestStory_AFollowerThatIsCutOffAnswersNoDirectLookup(t *testing.T) {
+	p := newClusterProbe(t, 941, 3)
+	p.host = p.story.master()
+	follower := p.story.other(p.host)
+	require.Nil(t, p.put("/models/a", "before", nil).Error)
+	p.story.world.Run(time.Second)
+	for _, h := range p.story.hosts {
+		if h != follower {
+			p.story.world.Partition(h.name, follower.name)
+		}
+	}
+	require.Nil(t, p.put("/models/a", "after", nil).Error)
+	require.Nil(t, follower.data.Lookups.Stat(&messages.Stat{Tenant: clientTenant, Path: "/models/a"}), "stale read")
+}
