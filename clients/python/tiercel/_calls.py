@@ -37,6 +37,8 @@ FIRST_PAUSE = 0.1
 LONGEST_PAUSE = 5.0
 MAX_ERROR_BYTES = 16 << 20  # a batch that ended early lists its items before the error
 
+_log = logging.getLogger("tiercel")
+
 
 @dataclass
 class Settings:
@@ -70,7 +72,10 @@ class Backoff:
         self.pause = min(2 * self.pause, LONGEST_PAUSE)
         self.since = self.since or time.monotonic()
         if time.monotonic() + pause > self.since + self.patience:
-            raise error
+            try:
+                raise error
+            finally:
+                del error  # avoids a reference cycle, as in Calls.call
         time.sleep(pause)
 
 
@@ -123,29 +128,34 @@ class Calls:
         all_headers = self._headers(headers or {})
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
         stale: Optional[StaleRead] = None
-        while True:
-            index = self._now % len(self.settings.servers)
-            try:
-                server = self.settings.servers[index]
-                return self._attempt(server, method, target, all_headers, body, timeout or self.settings.timeout, whole)
-            except _Failed as failed:
-                error = failed.error
+        timeout = timeout or self.settings.timeout
+        try:
+            while True:
+                index = self._now % len(self.settings.servers)
+                result = self._attempt(self.settings.servers[index], method, target, all_headers, body, timeout, whole)
+                if not isinstance(result, _Failed):
+                    return result
+                error = result.error
                 error.maybe_done = maybe_done
-                maybe_done = maybe_done or failed.ambiguous
+                maybe_done = maybe_done or result.ambiguous
                 body_left = not isinstance(body, Body) or body.repeatable or not body.begun
-                if not failed.again or not body_left or failed.ambiguous and not repeatable:
-                    raise error from failed.__cause__
+                if not result.again or not body_left or result.ambiguous and not repeatable:
+                    raise error from result.cause
                 if error.status or isinstance(error, StaleRead):
                     stale = error if isinstance(error, StaleRead) else None
-            if self._now % len(self.settings.servers) == index:  # another thread may have moved on already
-                self._now = index + 1
-            elsewhere += 1
-            if elsewhere < len(self.settings.servers):
-                continue
-            if not self.connections.accepted and not backoff.since:  # the address may be wrong
-                logging.getLogger("tiercel").warning("%s; retrying for %g seconds", error.message, backoff.patience)
-            elsewhere = 0
-            backoff.wait(stale or error)  # a node without a master explains more than a dead one
+                if self._now % len(self.settings.servers) == index:  # another thread may have moved on already
+                    self._now = index + 1
+                elsewhere += 1
+                if elsewhere < len(self.settings.servers):
+                    continue
+                if not self.connections.accepted and not backoff.since:  # the address may be wrong
+                    _log.warning("%s; retrying for %g seconds", error.message, backoff.patience)
+                elsewhere = 0
+                backoff.wait(stale or error)  # a node without a master explains more than a dead one
+        finally:
+            # Tracebacks refer to this frame. A reference back would be a cycle, which keeps the variables of all
+            # callers alive until the garbage collector runs.
+            result = error = stale = None
 
     def check_stale(self, server: str) -> Optional[StaleRead]:
         """Returns the error for an unchecked read. With allow_stale it warns and returns None."""
@@ -174,39 +184,35 @@ class Calls:
         body: Content,
         timeout: float,
         whole: bool,
-    ) -> Answer:
+    ) -> Union[Answer, _Failed]:
         try:
             answer = exchange(self.connections, server, method, target, headers, body, timeout)
             if whole and answer.status < 300:
                 with answer:
                     answer.data = answer.readall()
         except NotSent as e:
-            raise _Failed(Unavailable(str(e)), again=True) from e
+            return _Failed(Unavailable(str(e)), e, again=True)
         except ssl.SSLCertVerificationError as e:
-            raise _Failed(
-                Unauthenticated(
-                    f"the certificate of {server} is not trusted: {e.verify_message}; name its authority with ca="
-                )
-            ) from e
+            problem = f"the certificate of {server} is not trusted: {e.verify_message}; name its authority with ca="
+            return _Failed(Unauthenticated(problem), e)
         except socket.timeout as e:  # TimeoutError since Python 3.10
-            raise _Failed(
-                DeadlineExceeded(f"{server} made no progress for {timeout:g} seconds"), again=True, ambiguous=True
-            ) from e
+            problem = f"{server} made no progress for {timeout:g} seconds"
+            return _Failed(DeadlineExceeded(problem), e, again=True, ambiguous=True)
+        except SourceError:
+            raise
         except OSError as e:
-            if isinstance(e, SourceError):
-                raise
-            raise _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), again=True, ambiguous=True) from e
+            return _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), e, again=True, ambiguous=True)
         is_read = method in ("GET", "HEAD") or target == BASE + "/batch/read"
         if is_read and answer.status < 500 and answer.headers.get("X-Storage-Consistency") == "unchecked":
             stale = self.check_stale(server)  # a 404 or 412 may be out of date, too
             if stale:
                 answer.close()
-                raise _Failed(stale, again=True)
+                return _Failed(stale, again=True)
         if answer.status < 300:
             return answer
         error = _error(answer)
         stranded = error.details.get("reason") == "stranded"  # no node can read the file until a worker returns
-        raise _Failed(
+        return _Failed(
             error,
             again=not stranded and (error.code in NOTHING_DONE or error.code in AMBIGUOUS),
             ambiguous=error.code in AMBIGUOUS or answer.status in (502, 504),
@@ -217,9 +223,12 @@ class SourceError(OSError):
     """The content to be sent cannot be read. It is not the server's fault, and never retried."""
 
 
-class _Failed(Exception):
-    def __init__(self, error: TiercelError, *, again: bool = False, ambiguous: bool = False) -> None:
-        self.error, self.again, self.ambiguous = error, again, ambiguous
+@dataclass
+class _Failed:
+    error: TiercelError
+    cause: Optional[Exception] = None
+    again: bool = False  # another attempt may succeed
+    ambiguous: bool = False  # this attempt may have had its effect
 
 
 def _error(answer: Answer) -> TiercelError:
