@@ -2,6 +2,7 @@
 
 import argparse
 import contextlib
+import gc
 
 import torch
 import torch.distributed as dist
@@ -50,14 +51,7 @@ def resume(directory, model, optimizer):
     return state["step"]
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--directory", default="/models/example/")
-    parser.add_argument("--steps", type=int, default=100, help="the step at which training ends")
-    parser.add_argument("--save-every", type=int, default=10)
-    args = parser.parse_args()
-
-    dist.init_process_group("gloo")
+def train(args):
     rank = dist.get_rank()
     torch.manual_seed(0)
     layers = torch.nn.Sequential(torch.nn.Linear(16, 64), torch.nn.ReLU(), torch.nn.Linear(64, 1))
@@ -78,6 +72,20 @@ def main():
             save(args.directory, model, optimizer, step)
             if rank == 0:
                 print(f"published step-{step}, loss {loss.item():.6f}", flush=True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--directory", default="/models/example/")
+    parser.add_argument("--steps", type=int, default=100, help="the step at which training ends")
+    parser.add_argument("--save-every", type=int, default=10)
+    args = parser.parse_args()
+
+    dist.init_process_group("gloo")
+    train(args)
+    # The model must be freed before the group. Otherwise its destructor waits for gloo's threads while it holds the
+    # interpreter lock, which they may need, and the process never exits (seen with PyTorch 2.13).
+    gc.collect()
     dist.destroy_process_group()
 
 
