@@ -3,6 +3,7 @@
 import gc
 import unittest
 import weakref
+from unittest import mock
 
 import rig
 import tiercel
@@ -34,3 +35,17 @@ class HandledErrors(unittest.TestCase):
         c = tiercel.Client(f"127.0.0.1:{rig.free_port()}", patience=0)
         with self.assertLogs("tiercel"):
             self.assert_frees_the_caller(lambda: c.stat("/references/missing"), tiercel.Unavailable)
+
+    def test_a_retry_frees_what_the_failed_attempt_received(self) -> None:
+        received = []
+
+        def exchange(*_):
+            if received:
+                self.assertIsNone(received[0](), "a large get needs twice the memory")
+                return mock.Mock(status=200, headers={})
+            partial = Model()  # like IncompleteRead.partial
+            received.append(weakref.ref(partial))
+            raise ConnectionError(partial)
+
+        with mock.patch("tiercel._calls.exchange", exchange):
+            tiercel.Client("127.0.0.1:1,127.0.0.1:2")._calls.call("GET", "/files/a")
