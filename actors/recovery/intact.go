@@ -17,7 +17,11 @@ func (s *sources) refuseIntact(worker bool) error {
 			continue // it never was a member
 		}
 		s.step("reading the log of " + d.name)
-		if end, err := ReadLog(op, d.dir.FS, d.node, true); err == nil && len(end.Conf.Voters) > 0 {
+		end, err := ReadLog(op, d.dir.FS, d.node, true)
+		if model.ReasonOf(err) == reasonNewer {
+			return err
+		}
+		if err == nil && len(end.Conf.Voters) > 0 {
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 			logs = append(logs, d)
 		}

@@ -15,8 +15,10 @@ import (
 )
 
 func TestAsWorker_KeepsAnIntactLogAlsoOfANewerProgram(t *testing.T) {
-	for name, version := range map[string]uint32{"same": upgrade.Newest, "newer": upgrade.Newest + 1} {
-		t.Run(name, func(t *testing.T) {
+	for refusal, version := range map[string]uint32{
+		"start it as it is": upgrade.Newest, "use a newer one": upgrade.Newest + 1,
+	} {
+		t.Run(refusal, func(t *testing.T) {
 			fs := vfs.NewMemFS(1)
 			dir, err := datadir.Open(fs, entropy(7), false)
 			require.NoError(t, err)
@@ -35,8 +37,7 @@ func TestAsWorker_KeepsAnIntactLogAlsoOfANewerProgram(t *testing.T) {
 			require.NoError(t, dir.Close())
 
 			_, err = AsWorker(Options{Dirs: []Dir{{Name: "/srv/a", FS: fs}}, Random: entropy(8), Apply: true})
-			require.Error(t, err, "the intact log of the only voter was set aside without --discard-log")
-			t.Log(err)
+			require.ErrorContains(t, err, refusal)
 		})
 	}
 }

@@ -28,6 +28,9 @@ type LogEnd struct {
 	LastWritten time.Time // when the newest entry was proposed; zero if not known
 }
 
+// reasonNewer marks the refusal of a log that is for a newer program, and may well be intact.
+const reasonNewer = "newer_program"
+
 // logChunk limits how many bytes of a log are in memory at a time.
 const logChunk = 4 << 20
 
@@ -58,7 +61,7 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	if meta.ClusterVersion > upgrade.Newest {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"the cluster is at version %d and this program knows up to %d; use a newer one", meta.ClusterVersion,
-			upgrade.Newest)
+			upgrade.Newest).With(model.DetailReason, reasonNewer)
 	}
 	end, snapshot := &LogEnd{Conf: &raftpb.ConfState{}, Term: meta.Term}, meta.Index
 	if err := proto.Unmarshal(meta.Conf, end.Conf); err != nil {

@@ -141,6 +141,7 @@ class Calls:
                 body_left = not isinstance(body, Body) or body.repeatable or not body.begun
                 if not result.again or not body_left or result.ambiguous and not repeatable:
                     raise error from result.cause
+                result = None  # its cause holds what the attempt has received
                 if error.status or isinstance(error, StaleRead):
                     stale = error if isinstance(error, StaleRead) else None
                 if self._now % len(self.settings.servers) == index:  # another thread may have moved on already
