@@ -16,6 +16,7 @@ type work struct {
 	reads       uint64 // files that are stored first, to be read; 0: it writes
 	files       int    // carried by one request
 	tier        int    // 0: tier 1
+	ndjson      bool   // a batch is NDJSON, not tar
 }
 
 // works are all workloads. Writes are of tier 1: durable when they are acknowledged.
@@ -29,6 +30,8 @@ var works = []work{
 		reads: 6, tier: 3},
 	{key: "put64m", name: "PUT 64 MiB", connections: 1, nodes: 1, size: 64 << 20, files: 1},
 	{key: "batch4k", name: "POST /batch, 1,000 × 4 KiB", connections: 1, nodes: 1, size: 4 << 10, files: 1000},
+	{key: "ndjson4k", name: "POST /batch, 1,000 × 4 KiB, NDJSON", connections: 1, nodes: 1, size: 4 << 10, files: 1000,
+		ndjson: true},
 	{key: "cluster8m", name: "PUT 8 MiB, three nodes", connections: 3, nodes: 3, size: 8 << 20, files: 1},
 	{key: "cluster4k", name: "PUT 4 KiB, three nodes", connections: 64, nodes: 3, size: 4 << 10, files: 1},
 }
@@ -62,6 +65,8 @@ func (w work) operation(set *fileSet, stored []uint64) operation {
 	switch {
 	case w.reads > 0:
 		return get(set, stored, 16)
+	case w.ndjson:
+		return postBatch(set, w.files, "application/x-ndjson", set.lines)
 	case w.files > 1:
 		return putBatch(set, w.files)
 	}

@@ -92,9 +92,9 @@ func TestJSONBody_IsReadStrictly(t *testing.T) {
 		`{"from":"a","to":"/b"}`:                "must start with",
 		`{"from":"/../a","to":"/b"}`:            "segment",
 		`{"from":"/a\u0000","to":"/b"}`:         "control character",
-		`{"from":"/\ud800","to":"/b"}`:          "UTF-8",
-		`{"from":"/\ud800\u0041","to":"/b"}`:    "UTF-8",
-		`{"from":"/\udc00","to":"/b"}`:          "UTF-8",
+		`{"from":"/\ud800","to":"/b"}`:          "invalid surrogate pair",
+		`{"from":"/\ud800\u0041","to":"/b"}`:    "invalid surrogate pair",
+		`{"from":"/\udc00","to":"/b"}`:          "invalid surrogate pair",
 		"{\"from\":\"/\xff\",\"to\":\"/b\"}":    "UTF-8",
 		`{"from":"/a","to":"/b","overwrite":1}`: "true or false",
 	} {

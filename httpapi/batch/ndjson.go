@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
-	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/parse"
@@ -66,8 +65,9 @@ func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
 	if f.Require(f.Has("data_base64"), `the field "data_base64" is missing; an empty file has ""`); f.Err != nil {
 		return &model.BatchItem{Path: parse.Clip(path), Err: f.Err}
 	}
-	// Decode twice: first to validate, then as a stream. This avoids holding the decoded content.
-	size, err := io.Copy(io.Discard, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
+	// data is a copy, so the content can overwrite the line.
+	content, err := base64.StdEncoding.AppendDecode(line[:0], []byte(data))
+	size := int64(len(content))
 	switch {
 	case err != nil:
 		return &model.BatchItem{
@@ -78,5 +78,5 @@ func (d *ndjsonDecoder) decode(line []byte) *model.BatchItem {
 	case size > model.MaxExtentBytes:
 		return &model.BatchItem{Path: parse.Clip(path), Err: errItemTooLarge(size)}
 	}
-	return d.batch.item(path, tier, size, base64.NewDecoder(base64.StdEncoding, strings.NewReader(data)))
+	return d.batch.item(path, tier, size, bytes.NewReader(content))
 }

@@ -36,7 +36,7 @@ func decodePaths(text []byte) (paths []string, ranges []api.BatchRange, err erro
 
 // decodeList reads a JSON array of 1 to model.MaxBatchReadPaths values.
 func decodeList[T any](d parse.Decoder, name string, read func(parse.Decoder) (T, error)) (list []T, err error) {
-	if !d.Opens('[') || !d.In.More() {
+	if !d.Opens('[') || !d.More() {
 		return nil, parse.BadJSON(`the field "%ss" must be a list that is not empty`, name)
 	}
 	err = d.Each(func() error {

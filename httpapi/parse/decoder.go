@@ -3,10 +3,11 @@ package parse
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"slices"
-	"strconv"
-	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
 )
 
 // maxTreeDepth bounds the nesting of a JSON document.
@@ -15,18 +16,15 @@ const maxTreeDepth = 8
 // Decoder is the strict reader of all JSON in REST requests. It refuses what encoding/json lets pass: duplicate fields,
 // invalid Unicode and text after the document. It reads token by token, so that a large body of the wrong shape is
 // refused before it takes memory.
-type Decoder struct{ In *json.Decoder }
+type Decoder struct{ in *jsontext.Decoder }
 
 // FieldReader reads the value of one field, or refuses the field.
 type FieldReader func(d Decoder, key string) (any, error)
 
 // DecodeJSON reads a body that is exactly one JSON object.
 func DecodeJSON(body []byte, read FieldReader) (Object, error) {
-	if !utf8.Valid(body) || loneSurrogate(body) {
-		return nil, BadJSON("the body is not valid UTF-8 JSON")
-	}
-	d := Decoder{json.NewDecoder(bytes.NewReader(body))}
-	d.In.UseNumber()
+	// jsontext reads a bytes.Buffer in place. Fields finds duplicates, in the map that it fills anyway.
+	d := Decoder{jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true))}
 	if !d.Opens('{') {
 		return nil, BadJSON("the body must be one JSON object")
 	}
@@ -34,7 +32,7 @@ func DecodeJSON(body []byte, read FieldReader) (Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := d.In.Token(); err != io.EOF {
+	if _, err := d.in.ReadToken(); err != io.EOF {
 		return nil, BadJSON("the body has data after its JSON object")
 	}
 	return obj, nil
@@ -72,24 +70,45 @@ func ErrUnknownField(key string, known ...string) error {
 	return BadJSON("unknown field %q%s", Clip(key), Suggest(key, known))
 }
 
-// Token returns the next JSON token.
+// Token returns the next JSON token, in the types of encoding/json. A number is a json.Number.
 func (d Decoder) Token() (json.Token, error) {
-	t, err := d.In.Token()
+	t, err := d.in.ReadToken()
 	if err != nil {
-		return nil, BadJSON("the body is not valid JSON near byte %d", d.In.InputOffset())
+		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+			return nil, BadJSON("the body is not valid JSON near byte %d: %v", syntax.ByteOffset, syntax.Err)
+		}
+		return nil, BadJSON("the body is not valid JSON near byte %d", d.in.InputOffset())
 	}
-	return t, nil
+	switch kind := t.Kind(); kind {
+	case jsontext.KindNull:
+		return nil, nil
+	case jsontext.KindTrue, jsontext.KindFalse:
+		return t.Bool(), nil
+	case jsontext.KindString:
+		return t.String(), nil
+	case jsontext.KindNumber:
+		return json.Number(t.String()), nil
+	default:
+		return json.Delim(kind), nil
+	}
 }
 
 // Opens reads one token and reports whether it is the given bracket.
 func (d Decoder) Opens(bracket json.Delim) bool {
-	t, err := d.In.Token()
-	return err == nil && t == bracket
+	t, err := d.in.ReadToken()
+	return err == nil && json.Delim(t.Kind()) == bracket
+}
+
+// More reports whether the open list or object has another member. It is true before invalid text, so that the next
+// read returns the error.
+func (d Decoder) More() bool {
+	kind := d.in.PeekKind()
+	return kind != jsontext.KindEndArray && kind != jsontext.KindEndObject
 }
 
 // Each calls read for each member of an open list or object, and then reads the closing bracket.
 func (d Decoder) Each(read func() error) error {
-	for d.In.More() {
+	for d.More() {
 		if err := read(); err != nil {
 			return err
 		}
@@ -133,35 +152,4 @@ func (d Decoder) value(depth int) (any, error) {
 		return err
 	})
 	return list, err
-}
-
-// loneSurrogate reports whether JSON text escapes half a UTF-16 pair.
-func loneSurrogate(s []byte) bool {
-	for i := 0; i+1 < len(s); i++ {
-		if s[i] != '\\' {
-			continue
-		}
-		if s[i+1] != 'u' {
-			i++
-			continue
-		}
-		unit, ok := utf16Escape(s[i:])
-		if i += 5; !ok || unit < 0xd800 || unit > 0xdfff {
-			continue
-		}
-		if low, ok := utf16Escape(s[min(i+1, len(s)):]); unit > 0xdbff || !ok || low < 0xdc00 || low > 0xdfff {
-			return true
-		}
-		i += 6
-	}
-	return false
-}
-
-// utf16Escape reads \uXXXX at the start of s.
-func utf16Escape(s []byte) (uint64, bool) {
-	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
-		return 0, false
-	}
-	unit, err := strconv.ParseUint(string(s[2:6]), 16, 16)
-	return unit, err == nil
 }
