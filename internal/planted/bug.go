@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -18,6 +19,7 @@ type Bug struct {
 	Package string         // one package pattern, such as ./cluster/model
 	Run     string         // -run pattern of the test that must catch it
 	Env     []string       // NAME=value
+	Seeds   int            // how many values of TIERCEL_SEED may be tried; 0: the test runs once, without it
 	Expect  *regexp.Regexp // nil: any failure will do
 	Timeout time.Duration  // of one run of the test
 	Edits   []Edit
@@ -150,10 +152,14 @@ func (p *parser) header(line string) error {
 		p.bug.Env = append(p.bug.Env, strings.Fields(value)...)
 	case "expect":
 		p.bug.Expect, err = regexp.Compile(value)
+	case "seeds":
+		if p.bug.Seeds, err = strconv.Atoi(value); err == nil && p.bug.Seeds < 1 {
+			err = fmt.Errorf("seeds must be at least 1, not %s", value)
+		}
 	case "timeout":
 		p.bug.Timeout, err = time.ParseDuration(value)
 	default:
-		err = fmt.Errorf("unknown header %q; known are what, rule, package, run, env, expect, timeout", key)
+		err = fmt.Errorf("unknown header %q; known are what, rule, package, run, env, seeds, expect, timeout", key)
 	}
 	return err
 }

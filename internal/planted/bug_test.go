@@ -17,7 +17,8 @@ func TestParse_ReadsHeaderAndEdits(t *testing.T) {
 rule: invariant 1
 package: ./actors/simtest
 run: TestSeeds/durability$
-env: TIERCEL_SEEDS=200 TIERCEL_SEED=1
+env: TIERCEL_SEEDS=1 TIERCEL_LOG=1
+seeds: 200
 expect: lost .* write
 timeout: 30s
 
@@ -42,7 +43,8 @@ timeout: 30s
 	bug.Expect = nil
 	assert.Equal(t, Bug{
 		Name: "name", What: "acknowledges before fsync", Rule: "invariant 1", Package: "./actors/simtest",
-		Run: "TestSeeds/durability$", Env: []string{"TIERCEL_SEEDS=200", "TIERCEL_SEED=1"}, Timeout: 30 * time.Second,
+		Run: "TestSeeds/durability$", Env: []string{"TIERCEL_SEEDS=1", "TIERCEL_LOG=1"}, Seeds: 200,
+		Timeout: 30 * time.Second,
 		Edits: []Edit{
 			{File: "actors/worker/volume.go", Old: "\tsync()\n\n\treply()", New: "\treply()\n\tsync()"},
 			{File: "store/volume.go", Old: "\tcheck()", New: ""},
@@ -60,6 +62,7 @@ func TestParse_RefusesWhatItDoesNotUnderstand(t *testing.T) {
 		{"a header without a value", "env:\n" + header + edit, "key: value"},
 		{"a bad pattern", header + "expect: (\n" + edit, "missing closing"},
 		{"a bad timeout", header + "timeout: soon\n" + edit, "invalid duration"},
+		{"no seeds", header + "seeds: 0\n" + edit, "at least 1"},
 		{"a bad environment", header + "env: SEEDS\n" + edit, "NAME=value"},
 		{"many packages", "package: ./...\n" + "what: w\nrule: r\nrun: T\n" + edit, "one package"},
 		{"an edit without an end", header + "--- file a.go\n--- old\nx\n--- new\ny\n", "no --- end"},

@@ -10,7 +10,8 @@
 //	rule: docs/api.md "Paths"
 //	package: ./cluster/model
 //	run: TestCheckPath_
-//	env: TIERCEL_SEEDS=200 TIERCEL_SEED=1
+//	env: TIERCEL_SEEDS=1
+//	seeds: 200
 //	expect: segment
 //	timeout: 2m
 //
@@ -26,6 +27,9 @@
 // match, so that the right checker is the one that catches it) and timeout (of
 // one run of the test, default 2m) are not. Then one or more edits; old and new are whole lines,
 // white space included, old must occur exactly once, and new may be empty.
+//
+// With seeds: N, the test runs with TIERCEL_SEED=1, 2 and so on up to N, until a run catches the bug. Any change of
+// timing changes which seeds do, so choose N far above the first one that does today.
 //
 // These do not count as caught: an edit whose old text is not found (planted bugs stay in step with the code), a mutant
 // that does not compile, a pattern that runs no test, a test that fails without the edit, a test that was killed, and

@@ -46,6 +46,17 @@ func TestSum_LooksWhenAsked(t *testing.T) {
 	}
 }
 
+func TestSum_Seeds(t *testing.T) {
+	switch seed := os.Getenv("TIERCEL_SEED"); {
+	case seed == "2" && Sum(2, 3) != 5:
+		t.Error("wrong")
+	case seed == "3" && Sum(2, 3) != 5:
+		t.Error("subtracts")
+	case seed == "4":
+		t.Error("broken")
+	}
+}
+
 func TestSum_IsKilled(t *testing.T) {
 	if Sum(2, 3) != 5 {
 		t.Error("failed, but continues")
@@ -96,6 +107,25 @@ func TestHarness_PassesTheEnvironmentToTheTest(t *testing.T) {
 	require.ErrorContains(t, err, "NOT CAUGHT")
 	_, err = h.Try(t.Context(), toyBug("TestSum_LooksWhenAsked", "TOY_LOOK=yes"))
 	require.NoError(t, err)
+}
+
+func TestHarness_SearchesForASeedThatCatchesTheBug(t *testing.T) {
+	h := toyModule(t)
+	try := func(seeds int, expect string) (Caught, error) {
+		bug := toyBug("TestSum_Seeds")
+		bug.Seeds, bug.Expect = seeds, regexp.MustCompile(expect)
+		return h.Try(t.Context(), bug)
+	}
+	caught, err := try(9, "subtracts")
+	require.NoError(t, err)
+	assert.Equal(t, "3", caught.Seed)
+
+	_, err = try(1, "subtracts")
+	require.ErrorContains(t, err, "after 1 seeds: NOT CAUGHT")
+	_, err = try(5, "divides")
+	require.ErrorContains(t, err, "not as expected")
+	_, err = try(9, "broken")
+	require.ErrorContains(t, err, "fails without the bug")
 }
 
 func TestHarness_DoesNotCountAsCaught(t *testing.T) {
