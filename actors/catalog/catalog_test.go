@@ -268,36 +268,32 @@ func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
 	}
 }
 
-// A restarted log checks the catalog's position once, so no entry of its predecessor may be applied afterwards.
-func TestCatalog_ReportsItsPositionAfterTheBacklog(t *testing.T) {
+// withBacklog returns a member that has just received more entries than it applies in one turn.
+func withBacklog(t *testing.T, entries int) (*rig, *member) {
 	r := newRig(t, 1, 0)
 	m := r.members[0]
 	m.catchUp()
 	first := r.last() + 1
-	r.sessions(4 * turnEntries)
+	r.sessions(entries)
 	m.feed(first, r.last())
+	return r, m
+}
+
+// A restarted log checks the catalog's position once, so no entry of its predecessor may be applied afterwards.
+func TestCatalog_ReportsItsPositionAfterTheBacklog(t *testing.T) {
+	r, m := withBacklog(t, 4*turnEntries)
 	assert.Equal(t, r.last(), m.where(), "entries were left")
 }
 
 // The message that begins the next turn arrives while the catalog is loading.
 func TestCatalog_AppliesAgainAfterARebuildBetweenTwoTurns(t *testing.T) {
-	r := newRig(t, 1, 0)
-	m := r.members[0]
-	m.catchUp()
-	first := r.last() + 1
-	r.sessions(2 * turnEntries)
-	m.feed(first, r.last())
+	_, m := withBacklog(t, 2*turnEntries)
 	m.ask(&messages.RebuildIndex{Cause: "test"})
 	m.catchUp()
 }
 
 func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
-	r := newRig(t, 1, 0)
-	m := r.members[0]
-	m.catchUp()
-	first := r.last() + 1
-	r.sessions(2 * turnEntries)
-	m.feed(first, r.last())
+	r, m := withBacklog(t, 2*turnEntries)
 	m.ask(&messages.InstallSnapshot{Node: "n-1", Index: r.last(), Term: 2})
 	r.until("no answer", func() bool { _, ok := answer[*messages.SnapshotInstalled](m); return ok })
 	installed, _ := answer[*messages.SnapshotInstalled](m)
@@ -306,12 +302,7 @@ func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
 
 // A new learner needs a snapshot that includes the entry that has added it.
 func TestCatalog_ASnapshotIncludesTheBacklog(t *testing.T) {
-	r := newRig(t, 1, 0)
-	m := r.members[0]
-	m.catchUp()
-	first := r.last() + 1
-	r.sessions(4 * turnEntries)
-	m.feed(first, r.last())
+	r, m := withBacklog(t, 4*turnEntries)
 	assert.Equal(t, r.last(), m.snapshot().Index)
 }
 
