@@ -57,6 +57,12 @@ func TestSum_Seeds(t *testing.T) {
 	}
 }
 
+func TestSum_FlakesOnce(t *testing.T) {
+	if os.Getenv("TIERCEL_SEED") == "2" && os.Mkdir("flaked", 0o755) == nil {
+		t.Error("the machine was busy")
+	}
+}
+
 func TestSum_IsKilled(t *testing.T) {
 	if Sum(2, 3) != 5 {
 		t.Error("failed, but continues")
@@ -126,6 +132,13 @@ func TestHarness_SearchesForASeedThatCatchesTheBug(t *testing.T) {
 	require.ErrorContains(t, err, "not as expected")
 	_, err = try(9, "broken")
 	require.ErrorContains(t, err, "fails without the bug")
+}
+
+func TestHarness_SearchDoesNotCountAFlake(t *testing.T) {
+	bug := toyBug("TestSum_FlakesOnce") // it never calls Sum
+	bug.Seeds = 3
+	caught, err := toyModule(t).Try(t.Context(), bug)
+	require.Error(t, err, "counted: %s", caught)
 }
 
 func TestHarness_DoesNotCountAsCaught(t *testing.T) {
