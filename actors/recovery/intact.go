@@ -1,7 +1,9 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -18,8 +20,8 @@ func (s *sources) refuseIntact(worker bool) error {
 		}
 		s.step("reading the log of " + d.name)
 		end, err := ReadLog(op, d.dir.FS, d.node, true)
-		if model.ReasonOf(err) == reasonNewer {
-			return err
+		if model.ReasonOf(err) == reasonNewer || errors.Is(err, fs.ErrPermission) {
+			return err // these say nothing about the state of the log
 		}
 		if err == nil && len(end.Conf.Voters) > 0 {
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -14,11 +15,17 @@ import (
 	"tiercel/store/wal"
 )
 
-func TestAsWorker_KeepsAnIntactLogAlsoOfANewerProgram(t *testing.T) {
-	for refusal, version := range map[string]uint32{
-		"start it as it is": upgrade.Newest, "use a newer one": upgrade.Newest + 1,
+func TestAsWorker_KeepsAnIntactLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		version         uint32
+		denied, refusal string
+	}{
+		"readable":           {upgrade.Newest, "nothing", "start it as it is"},
+		"of a newer program": {upgrade.Newest + 1, "nothing", "use a newer one"},
+		"snapshot forbidden": {upgrade.Newest, "*.snap", "permission denied"},
+		"log forbidden":      {upgrade.Newest, "log/*", "permission denied"},
 	} {
-		t.Run(refusal, func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMemFS(1)
 			dir, err := datadir.Open(fs, entropy(7), false)
 			require.NoError(t, err)
@@ -27,7 +34,7 @@ func TestAsWorker_KeepsAnIntactLogAlsoOfANewerProgram(t *testing.T) {
 			}))
 			conf, err := proto.Marshal(&raftpb.ConfState{Voters: []uint64{dir.Identity().RaftID}})
 			require.NoError(t, err)
-			out, err := snapshot.Create(fs, snapshot.Meta{Index: 5, Term: 1, Conf: conf, ClusterVersion: version})
+			out, err := snapshot.Create(fs, snapshot.Meta{Index: 5, Term: 1, Conf: conf, ClusterVersion: c.version})
 			require.NoError(t, err)
 			require.NoError(t, out.Finish())
 			log, _, err := wal.Open(fs, wal.Options{})
@@ -36,8 +43,9 @@ func TestAsWorker_KeepsAnIntactLogAlsoOfANewerProgram(t *testing.T) {
 			require.NoError(t, log.Close())
 			require.NoError(t, dir.Close())
 
-			_, err = AsWorker(Options{Dirs: []Dir{{Name: "/srv/a", FS: fs}}, Random: entropy(8), Apply: true})
-			require.ErrorContains(t, err, refusal)
+			denied := vfs.NewFaultFS(fs, 1, vfs.FaultRule{Op: vfs.FaultOpen, Match: c.denied, Err: syscall.EACCES})
+			_, err = AsWorker(Options{Dirs: []Dir{{Name: "/srv/a", FS: denied}}, Random: entropy(8), Apply: true})
+			require.ErrorContains(t, err, c.refusal)
 		})
 	}
 }

@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"cmp"
+	"errors"
+	iofs "io/fs"
 	"math"
 	"slices"
 	"time"
@@ -51,7 +53,10 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 				"another voter, or on the standby (role learner in `tiercel workers`), that has a log; if all of "+
 				"them lost theirs, `tiercel recover` rebuilds the catalog from the volumes", lost)
 	}
-	meta, found := newestIntact(fs)
+	meta, found, err := newestIntact(fs)
+	if err != nil {
+		return nil, err
+	}
 	if !found {
 		return nil, model.Errorf(model.CodeConflict, op,
 			"this node has no intact copy of the log and its snapshots; take over on the standby (role learner in "+
@@ -92,16 +97,21 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 	return end, err
 }
 
-// newestIntact describes the newest snapshot whose checksums and state hash are right. It needs no index.
-func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool) {
+// newestIntact describes the newest snapshot whose checksums and state hash are right. It needs no index. The error is
+// that of a snapshot that this user may not read.
+func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool, _ error) {
 	indexes, _ := snapshot.List(fs)
 	for _, index := range slices.Backward(indexes) {
 		var rows catalog.Hasher
-		if meta, err := snapshot.Load(fs, index, rows.Add); err == nil && rows.Matches(meta.StateHash) {
-			return meta, true
+		meta, err := snapshot.Load(fs, index, rows.Add)
+		if errors.Is(err, iofs.ErrPermission) {
+			return meta, false, err
+		}
+		if err == nil && rows.Matches(meta.StateHash) {
+			return meta, true, nil
 		}
 	}
-	return snapshot.Meta{}, false
+	return snapshot.Meta{}, false, nil
 }
 
 // applyLog applies the entries of the log after the present state, up to an entry. before, if not nil, is called with

@@ -23,7 +23,8 @@ func TestNewestIntact_SkipsASnapshotWhoseRowsHaveAnotherHash(t *testing.T) {
 		require.NoError(t, out.WriteChunk(rows))
 		require.NoError(t, out.Finish())
 	}
-	meta, found := newestIntact(fs)
+	meta, found, err := newestIntact(fs)
+	require.NoError(t, err)
 	assert.True(t, found)
 	assert.EqualValues(t, 5, meta.Index)
 }

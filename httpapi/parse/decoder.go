@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -75,7 +76,11 @@ func (d Decoder) Token() (json.Token, error) {
 	t, err := d.in.ReadToken()
 	if err != nil {
 		if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-			return nil, BadJSON("the body is not valid JSON near byte %d: %v", syntax.ByteOffset, syntax.Err)
+			why := syntax.Err.Error()
+			if quote := strings.IndexAny(why, "`\""); quote > 0 && strings.HasSuffix(why, " in string") {
+				why = why[:quote-1] // the string may be a secret
+			}
+			return nil, BadJSON("the body is not valid JSON near byte %d: %s", syntax.ByteOffset, why)
 		}
 		return nil, BadJSON("the body is not valid JSON near byte %d", d.in.InputOffset())
 	}

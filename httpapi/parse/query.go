@@ -88,6 +88,7 @@ func Suggest(name string, known []string) string {
 	if len(known) == 0 {
 		return "; none are taken here"
 	}
+	name = Clip(name)
 	for _, k := range known { // data for data_base64
 		if strings.HasPrefix(k, name+"_") || strings.HasSuffix(k, "_"+name) {
 			return "; did you mean \"" + k + "\"?"
@@ -95,7 +96,7 @@ func Suggest(name string, known []string) string {
 	}
 	best, least := "", 4
 	for _, k := range known {
-		if d := editDistance(strings.ToLower(Clip(name)), k); d < least && d < len(k) {
+		if d := editDistance(strings.ToLower(name), k); d < least && d < len(k) {
 			best, least = k, d
 		}
 	}

@@ -69,40 +69,40 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
 	}
-	if bug.Seeds == 0 {
-		if err := h.passesWithout(ctx, bug); err != nil {
+	if bug.Seeds > 0 {
+		if bug, err = h.withSeed(ctx, mutant, bug); err != nil {
 			return Caught{}, err
 		}
-		output, err := h.run(ctx, mutant, bug)
-		if err != nil {
-			return Caught{}, err
-		}
-		return classify(bug, output)
 	}
-	return h.search(ctx, mutant, bug)
+	if err := h.passesWithout(ctx, bug); err != nil {
+		return Caught{}, err
+	}
+	output, err := h.run(ctx, mutant, bug)
+	if err != nil {
+		return Caught{}, err
+	}
+	return classify(bug, output)
 }
 
-// search tries one seed after the other until one catches the bug. Only that seed must pass without the bug, so a
-// generous limit costs nothing.
-func (h *Harness) search(ctx context.Context, mutant string, bug Bug) (Caught, error) {
+// withSeed adds the first seed that catches a bug to its environment. The trial then repeats the catch, so a failure
+// by chance does not count. Only that seed runs without the bug, so a generous limit costs nothing.
+func (h *Harness) withSeed(ctx context.Context, mutant string, bug Bug) (Bug, error) {
 	var missed error
 	for seed := 1; seed <= bug.Seeds; seed++ {
 		one := bug
 		one.Env = append(slices.Clone(bug.Env), "TIERCEL_SEED="+strconv.Itoa(seed))
 		output, err := h.run(ctx, mutant, one)
 		if err != nil {
-			return Caught{}, err
+			return bug, err
 		}
-		caught, err := classify(one, output)
-		if err == nil {
-			caught.Seed = strconv.Itoa(seed)
-			return caught, h.passesWithout(ctx, one)
+		if _, err = classify(one, output); err == nil {
+			return one, nil
 		}
 		if missed == nil || !output.passed { // a wrong failure says more than a pass
 			missed = err
 		}
 	}
-	return Caught{}, fmt.Errorf("after %d seeds: %w", bug.Seeds, missed)
+	return bug, fmt.Errorf("after %d seeds: %w", bug.Seeds, missed)
 }
 
 // classify decides whether the output of a mutant's test is a catch.

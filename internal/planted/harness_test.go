@@ -51,7 +51,7 @@ func TestSum_Seeds(t *testing.T) {
 	case seed == "2" && Sum(2, 3) != 5:
 		t.Error("wrong")
 	case seed == "3" && Sum(2, 3) != 5:
-		t.Error("subtracts")
+		t.Error("seed 3 subtracts")
 	case seed == "4":
 		t.Error("broken")
 	}
