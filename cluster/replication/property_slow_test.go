@@ -34,7 +34,7 @@ func TestPlan_ASlowRebalanceDoesNotMoveVolumesBackAndForth(t *testing.T) {
 		}
 		require.LessOrEqual(t, moves, 2*len(w.rows), "seed %d: volumes move back and forth", seed)
 		require.Equal(t, messages.JobState_DONE, job.State, "seed %d", seed)
-		require.LessOrEqual(t, w.spread(), before+1e-9, "seed %d", seed)
+		require.LessOrEqual(t, w.spread(), before+1e-9, "seed %d: the spread has grown", seed)
 		moved += moves
 	}
 	require.Greater(t, moved, 100, "some of them must have something to move")

@@ -1,8 +1,11 @@
 package lsm
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"runtime/debug"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -72,7 +75,14 @@ func TestFailedRead_IsNeitherAMissingRowNorTheEndOfTheRows(t *testing.T) {
 		"View":   func(x kv.Stored) { x.Snapshot().Get(rowKey(2, rowsPerBatch/2)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			fs, broken := failing(vfs.NewMem(), syscall.EIO, errorfs.OpFileReadAt)
+			// Pebble's background reads succeed. Their failure would end every later read, and hide a missing check.
+			var broken atomic.Bool
+			fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+				if op.Kind == errorfs.OpFileReadAt && broken.Load() && bytes.Contains(debug.Stack(), []byte("kv.Try")) {
+					return syscall.EIO
+				}
+				return nil
+			}))
 			r := start(t, fs)
 			require.NoError(t, errors.Join(r.write(4), r.dir.Close()))
 			r = start(t, fs)
