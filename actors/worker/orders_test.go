@@ -172,3 +172,11 @@ func TestWorker_OnlyTheCopyThatIsNamedIsDropped(t *testing.T) {
 	assert.False(t, here)
 	assert.Nil(t, drop(2), "the same order again")
 }
+
+// No follower notices the delay of the only copy.
+func TestVolume_RefusesAnAppendWhenItsDiskDoesNotAnswer(t *testing.T) {
+	r := newRig(t, 1)
+	require.Nil(t, r.open(1, 0).Error)
+	r.node.HangDisk(time.Hour)
+	assert.Contains(t, r.write(1).Error.GetMessage(), "the disk of w does not answer")
+}
