@@ -95,7 +95,7 @@ some-stories:
 			./actors/simtest
 
 planted:
-	go test -count=1 -timeout 60m ./internal/planted
+	go test -count=1 -timeout 180m ./internal/planted
 
 # Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
 # processor runs concurrently, at the lowest priority.

@@ -69,6 +69,7 @@ func (h *Harness) Try(ctx context.Context, bug Bug) (Caught, error) {
 	if err != nil {
 		return Caught{}, fmt.Errorf("the mutant does not compile, which is no catch: %w", err)
 	}
+	defer os.Remove(mutant) // all mutants together would fill a disk
 	if bug.Seeds > 0 {
 		if bug, err = h.withSeed(ctx, mutant, bug); err != nil {
 			return Caught{}, err
