@@ -20,10 +20,15 @@ func (s *sources) refuseIntact(worker bool) error {
 		}
 		s.step("reading the log of " + d.name)
 		end, err := ReadLog(op, d.dir.FS, d.node, true)
-		if model.ReasonOf(err) == reasonNewer || errors.Is(err, fs.ErrPermission) {
-			return err // these say nothing about the state of the log
-		}
-		if err == nil && len(end.Conf.Voters) > 0 {
+		refusal, _ := errors.AsType[*model.Error](err)
+		denied, _ := errors.AsType[*fs.PathError](err)
+		switch {
+		case model.ReasonOf(err) == reasonNewer:
+			return model.Errorf(model.CodeConflict, op, "the log of %s may be intact: %s", d.name, refusal.Message)
+		case denied != nil && errors.Is(denied, fs.ErrPermission):
+			return model.Errorf(model.CodeUnavailable, op,
+				"the log of %s may be intact: %w; run this as the user of the node", d.name, denied)
+		case err == nil && len(end.Conf.Voters) > 0:
 			d.end = logconf.End{Self: d.node.RaftID, Term: end.Term, Last: end.Last, Conf: end.Conf}
 			logs = append(logs, d)
 		}

@@ -21,9 +21,9 @@ func TestAsWorker_KeepsAnIntactLog(t *testing.T) {
 		denied, refusal string
 	}{
 		"readable":           {upgrade.Newest, "nothing", "start it as it is"},
-		"of a newer program": {upgrade.Newest + 1, "nothing", "use a newer one"},
-		"snapshot forbidden": {upgrade.Newest, "*.snap", "permission denied"},
-		"log forbidden":      {upgrade.Newest, "log/*", "permission denied"},
+		"of a newer program": {upgrade.Newest + 1, "nothing", "the log of /srv/a .* use a newer one"},
+		"snapshot forbidden": {upgrade.Newest, "*.snap", "the log of /srv/a .* permission denied.* as the user"},
+		"log forbidden":      {upgrade.Newest, "log/*", "the log of /srv/a .* permission denied.* as the user"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMemFS(1)
@@ -45,7 +45,7 @@ func TestAsWorker_KeepsAnIntactLog(t *testing.T) {
 
 			denied := vfs.NewFaultFS(fs, 1, vfs.FaultRule{Op: vfs.FaultOpen, Match: c.denied, Err: syscall.EACCES})
 			_, err = AsWorker(Options{Dirs: []Dir{{Name: "/srv/a", FS: denied}}, Random: entropy(8), Apply: true})
-			require.ErrorContains(t, err, c.refusal)
+			require.Regexp(t, c.refusal, err)
 		})
 	}
 }

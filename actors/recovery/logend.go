@@ -40,7 +40,7 @@ const logChunk = 4 << 20
 // is set, everything that was read is durable afterwards.
 //
 // Errors: conflict if the log is lost, has no intact snapshot, or is for a newer program; corrupt if it is damaged or
-// has lost its end.
+// has lost its end; unavailable if its files cannot be read, such as for lack of permission.
 func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *LogEnd, err error) {
 	lost, err := datadir.LostLog(fs, node)
 	if err != nil {

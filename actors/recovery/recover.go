@@ -34,7 +34,7 @@ type Options struct {
 	Carried []Dir
 	// Generation is that of the recovered cluster; 0 means the next one that no directory has seen.
 	Generation uint64
-	// DiscardLog recovers even if a log is intact.
+	// DiscardLog recovers without checking whether a log is intact.
 	DiscardLog bool
 	// RaiseVersion recovers even if that raises a cluster version that upgrade.hold keeps.
 	RaiseVersion bool

@@ -111,10 +111,10 @@ func classify(bug Bug, output testOutput) (Caught, error) {
 	switch {
 	case output.passed:
 		return Caught{}, fmt.Errorf("NOT CAUGHT: %s passes although %s (%s)", bug.Run, bug.What, bug.Rule)
+	case strings.Contains(output.text, "panic: test timed out"): // its stack traces could match Expect
+		return Caught{}, fmt.Errorf("ran out of time, which is no catch:\n%s", tail(output.text))
 	case bug.Expect != nil && !bug.Expect.MatchString(output.text):
 		return Caught{}, fmt.Errorf("fails, but not as expected (%s):\n%s", bug.Expect, tail(output.text))
-	case bug.Expect == nil && strings.Contains(output.text, "panic: test timed out"):
-		return Caught{}, fmt.Errorf("only ran out of time, which is no catch:\n%s", tail(output.text))
 	}
 	return output.caught(), nil
 }

@@ -176,6 +176,7 @@ func TestHarness_DoesNotCountAsCaught(t *testing.T) {
 		})},
 		{"a test that is killed", "was killed", toyBug("TestSum_IsKilled")},
 		{"a test that runs out of time", "ran out of time", with(toyBug("TestSpin_"), func(b *Bug) {
+			b.Expect = regexp.MustCompile("TestSpin_Ends")
 			b.Timeout = 5 * time.Second // enough for the run without the bug on a slow machine
 			b.Edits[0].Old, b.Edits[0].New = "func Spin() bool { return false }", "func Spin() bool { return true }"
 		})},
