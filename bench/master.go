@@ -54,6 +54,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	flags.IntVar(&o.Killed, "killed", 20, "workers that fall silent")
 	flags.StringVar(&profiles, "profile", "", "`directory` for CPU profiles, two for each size: joining, then everyday")
 	volumes := flags.Int("volumes", 0, "measure idle master, status and failover with this many sealed volumes instead")
+	flags.Float64Var(&o.DeadShare, "dead-share", 0.1, "of each of these volumes; from 0.3 they all wait for compaction")
 	repair := flags.Int("repair", 0, "measure the repair of a lost worker with this many `copies` of 1 GiB instead")
 	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
@@ -97,6 +98,9 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 func masterWithVolumes(w io.Writer, o *master.Options, workers sizes, volumes, copies int) error {
 	if slices.Min(workers) < 4 {
 		return fmt.Errorf("%w: volumes need at least 4 workers", errUsage)
+	}
+	if !(o.DeadShare >= 0 && o.DeadShare < 1) {
+		return fmt.Errorf("%w: --dead-share must be at least 0 and less than 1", errUsage)
 	}
 	head := master.VolumesHead
 	if copies > 0 {

@@ -13546,6 +13546,7 @@ type RaftMessages struct {
 	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log has lost entries; it gives the log up when the leader can spare it
 	// The only voter asks its standby for what its log lacks, before it leads; also in the answer.
 	Alone         bool `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`
+	Stalled       bool `protobuf:"varint,20,opt,name=stalled,proto3" json:"stalled,omitempty"` // the sender's catalog applies no entries, so it cannot serve as master
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13702,6 +13703,13 @@ func (x *RaftMessages) GetLeaving() bool {
 func (x *RaftMessages) GetAlone() bool {
 	if x != nil {
 		return x.Alone
+	}
+	return false
+}
+
+func (x *RaftMessages) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
 	}
 	return false
 }
@@ -17792,7 +17800,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aleading\x18\x03 \x01(\bR\aleading\x12(\n" +
 	"\x10own_term_applied\x18\x04 \x01(\bR\x0eownTermApplied\x120\n" +
-	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\xdb\x03\n" +
+	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\xf5\x03\n" +
 	"\fRaftMessages\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -17817,7 +17825,8 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\x04last\x18\x10 \x01(\x04R\x04last\x12\x1b\n" +
 	"\tlast_term\x18\x11 \x01(\x04R\blastTerm\x12\x18\n" +
 	"\aleaving\x18\x12 \x01(\bR\aleaving\x12\x14\n" +
-	"\x05alone\x18\x13 \x01(\bR\x05alone\"s\n" +
+	"\x05alone\x18\x13 \x01(\bR\x05alone\x12\x18\n" +
+	"\astalled\x18\x14 \x01(\bR\astalled\"s\n" +
 	"\n" +
 	"Superseded\x12\x1d\n" +
 	"\n" +

@@ -78,7 +78,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
 		Node: string(ctx.Runtime().Node()),
 		Term: l.state.GetTerm(), Remembered: l.history.reported[to],
-		Leaving: l.history.replaced || l.history.loss+l.history.restored != "",
+		Leaving: l.history.replaced || l.history.loss+l.history.restored != "", Stalled: l.catalogStalled(),
 	}
 	m.Last, m.LastTerm = l.end()
 	// A follower reports nothing to a member before it has heard what that member remembers (see checkStart).
@@ -132,13 +132,7 @@ func (l *Log) transferLeadIfRestored(ctx *runtime.Context) {
 	if d.leaving[self] == nil {
 		d.leaving[self] = l.newLeaver()
 	}
-	best, progress := uint64(0), l.progress(ctx)
-	for _, id := range l.conf.Voters {
-		if d.leaving[id] == nil && progress[id].GetRecentlyActive() &&
-			progress[id].GetMatch() > progress[best].GetMatch() {
-			best = id
-		}
-	}
+	best := l.successor(ctx)
 	if best == 0 || !l.canSpare(ctx, self) {
 		return // if all others want to give up their logs, too, one of them does so first
 	}

@@ -71,6 +71,7 @@ type Log struct {
 	applied   uint64        // newest index the catalog has applied
 	attached  bool          // the catalog has reported its position
 	window    window
+	stall     stall
 	rebuilds  int // RebuildIndex requests since the catalog last applied an entry
 	// starting is the catalog's newest report while the state for the RawNode is being read, else nil.
 	starting *messages.CatalogLoaded
@@ -237,6 +238,7 @@ func (l *Log) onTick(ctx *runtime.Context) {
 	ctx.Meters().AppliedIndex.Set(float64(l.applied))
 	l.sendHello(ctx)
 	l.watchSilence(ctx)
+	l.watchCatalog(ctx)
 	l.watchSnapshots(ctx)
 	if !l.catchUpWithLearners(ctx) {
 		l.node.Tick() // not before, or Raft would campaign

@@ -105,6 +105,18 @@ func (l *Log) onTransfer(ctx *runtime.Context, m *messages.TransferLeadership) {
 	l.advanceAll(ctx)
 }
 
+// successor returns the other voter with the longest log among those that could lead, or 0.
+func (l *Log) successor(ctx *runtime.Context) (best uint64) {
+	progress := l.progress(ctx)
+	for _, id := range l.conf.Voters {
+		if id != l.cfg.RaftID && l.history.leaving[id] == nil && !l.peers.stalled[id] &&
+			progress[id].GetRecentlyActive() && progress[id].GetMatch() > progress[best].GetMatch() {
+			best = id
+		}
+	}
+	return best
+}
+
 func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 	const op = "transfer leadership"
 	if l.node == nil || !l.leading {
@@ -119,6 +131,8 @@ func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 	case l.history.leaving[to] != nil:
 		return model.Errorf(model.CodeConflict, op,
 			"the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
+	case l.peers.stalled[to]:
+		return model.Errorf(model.CodeConflict, op, "the node's catalog applies no entries; check the disk of its index")
 	case !p.GetRecentlyActive():
 		return model.Errorf(model.CodeConflict, op, "the node has been silent for %d ms", p.GetSilentMs())
 	case !p.GetCaughtUp(): // during the transfer Raft takes no proposals until the other voter has all entries

@@ -130,21 +130,25 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 	r.proposeMany(1)
 	m := r.leader()
 	before, changes := m.now.applied, m.changes
-	m.mute = true
+	for _, each := range r.members { // so no voter could do better as the leader
+		each.mute = true
+	}
 	for range 4 {
 		m.ask(&messages.Propose{
 			Header: &messages.Header{}, Commands: slices.Repeat([]*messages.Command{large}, window/2+4),
 		})
 		r.world.Run(2 * time.Second)
 	}
-	assert.LessOrEqual(t, m.now.applied-before, uint64(window+deliverChunkBytes/model.MaxCommandBytes/2),
+	assert.Less(t, m.now.applied-before, uint64(window+deliverChunkBytes/model.MaxCommandBytes),
 		"entries pile up in the catalog's mailbox")
 	refusal, _ := answerLeader[*messages.ProposeReply](m)
 	assert.Equal(t, string(model.CodeOverloaded), refusal.GetError().GetCode(), "proposals are not refused")
 	assert.Equal(t, changes, m.changes)
 
-	m.mute = false
-	m.sayApplied()
+	for _, each := range r.members {
+		each.mute = false
+		each.sayApplied()
+	}
 	r.command()
 	assert.Equal(t, m.wal.Last(), m.now.applied)
 }

@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // Fault is one kind of injected fault.
@@ -57,6 +58,9 @@ var faults = []Fault{
 	{"disk is slow", false, func(s *story) {
 		s.anyHost().node.SlowDisk(s.duration(20*time.Millisecond, 400*time.Millisecond),
 			s.duration(time.Second, 12*time.Second))
+	}},
+	{"index stalls", false, func(s *story) {
+		s.masterOrAny().node.Stall(messages.CatalogPath, s.duration(time.Second, 14*time.Second))
 	}},
 }
 

@@ -18,6 +18,8 @@ type Options struct {
 	Seed     uint64
 	Interval time.Duration // of heartbeats
 	Killed   int           // killed simultaneously, to measure the detection time
+	// DeadShare is the share of deleted content in each preloaded volume.
+	DeadShare float64
 	// Measuring, if not nil, is called when a phase ("join", "serve") begins. done is called when it ends.
 	Measuring func(part string) (done func())
 }

@@ -65,7 +65,7 @@ func withWorkers(o Options, measure func(*cluster) error) error {
 }
 
 // preload gives the running voters and the stubs full, sealed volumes of tier 1, each on three random stubs.
-func (c *cluster) preload(volumes int) error {
+func (c *cluster) preload(volumes int, deadShare float64) error {
 	all, holders := c.swarm.workers, make([][3]*worker, volumes)
 	for i := range holders {
 		for n := 0; n < len(holders[i]); {
@@ -84,7 +84,7 @@ func (c *cluster) preload(volumes int) error {
 		for i := range rows {
 			rows[i] = &messages.VolumeRow{
 				Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, CommittedEnd: volumeBytes,
-				SealedEnd: volumeBytes, LiveBytes: volumeBytes * 9 / 10, Digest: []byte("full"),
+				SealedEnd: volumeBytes, LiveBytes: int64(volumeBytes * (1 - deadShare)), Digest: []byte("full"),
 			}
 			for _, w := range holders[i] {
 				rows[i].Members = append(rows[i].Members,
@@ -111,7 +111,7 @@ func (c *cluster) preload(volumes int) error {
 func RunVolumes(o Options, volumes int) (VolumesResult, error) {
 	r := VolumesResult{Workers: o.Workers, Volumes: volumes}
 	err := withWorkers(o, func(c *cluster) error {
-		if err := c.failOver(&r); err != nil {
+		if err := c.failOver(&r, o.DeadShare); err != nil {
 			return err
 		}
 		done := o.measuring("idle")
@@ -127,12 +127,12 @@ func RunVolumes(o Options, volumes int) (VolumesResult, error) {
 	return r, err
 }
 
-func (c *cluster) failOver(r *VolumesResult) error {
+func (c *cluster) failOver(r *VolumesResult, deadShare float64) error {
 	old, from := c.swarm.master, c.world.Elapsed()
 	c.real[0].node.Crash(false)
 	c.meter.node = ""
 	c.meter.begin(processor)
-	if err := c.preload(r.Volumes); err != nil {
+	if err := c.preload(r.Volumes, deadShare); err != nil {
 		return err
 	}
 	if !c.world.RunUntil(func() bool { return c.swarm.master != old }, time.Minute) {
@@ -180,7 +180,8 @@ func (c *cluster) status(r *VolumesResult) error {
 		s, _ := ask(query).(*messages.ClusterStatusReply)
 		debt, _ := ask(&messages.DescribeReplication{Header: &messages.Header{}}).(*messages.DescribeReplicationReply)
 		if s.GetVolumeTotals().GetRawBytes() < int64(r.Volumes)*3*volumeBytes || len(debt.GetTiers()) == 0 ||
-			debt.Tiers[0].Sealed < uint64(r.Volumes) || debt.Tiers[0].DebtBytes >= volumeBytes {
+			debt.Tiers[0].Sealed+debt.Tiers[0].Retiring < uint64(r.Volumes) ||
+			debt.Tiers[0].DebtBytes >= volumeBytes {
 			return fmt.Errorf("the status does not show %d intact volumes: %v, %v", r.Volumes, s.GetError(), debt)
 		}
 		r.StatusBytes = proto.Size(s)
@@ -198,7 +199,7 @@ func RunRepair(o Options, copies int) (took time.Duration, err error) {
 		}
 		lost := c.swarm.workers[len(c.swarm.workers)-1]
 		lost.dead = true
-		if err := c.preload(copies * o.Workers / 3); err != nil {
+		if err := c.preload(copies*o.Workers/3, o.DeadShare); err != nil {
 			return err
 		}
 		node := string(lost.node.ID())

@@ -2,8 +2,8 @@
 // volumes with too much dead content, small volumes that can be merged, and volumes that are damaged in every copy. The
 // master's compactor moves their readable content and drops them.
 //
-// It has no state: the same rows and settings give the same choice. It refuses volumes that could not be emptied, each
-// with its reason. Imports cluster/model, cluster/placement (which disks are short of space) and messages.
+// It has no state: the same rows and settings give the same choice. It leaves out volumes that could not be emptied.
+// Imports cluster/model, cluster/placement (which disks are short of space) and messages.
 //
 // space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
 //

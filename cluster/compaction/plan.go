@@ -32,12 +32,11 @@ type Choice struct {
 	Cause              string
 }
 
-// Plan returns the volumes to retire now, the cheapest first, and the reasons why other due volumes cannot be emptied.
-// A zero dead share means never, and so does a zero size for merging. pressure returns the highest pressure on the
-// disks of a volume.
+// Plan returns the volumes to retire now, the cheapest first. A zero dead share means never, and so does a zero size
+// for merging. pressure returns the highest pressure on the disks of a volume.
 func Plan(
 	rows []*messages.VolumeRow, settings *messages.Settings, pressure func(*messages.VolumeRow) Pressure,
-) (choices []Choice, blockers []string) {
+) []Choice {
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
@@ -61,7 +60,7 @@ func Plan(
 		p.take(row, fmt.Sprintf("%.0f %% of it is dead", 100*deadShare(row)))
 	}
 	p.merge(rows)
-	return p.choices, p.blockers
+	return p.choices
 }
 
 type planner struct {
@@ -74,7 +73,6 @@ type planner struct {
 	bytes      uint64          // of that content
 	salvaged   int             // with content, and damaged in every copy
 	choices    []Choice
-	blockers   []string
 }
 
 func choice(row *messages.VolumeRow, cause string) Choice {
@@ -131,11 +129,7 @@ func Damaged(row *messages.VolumeRow) bool {
 
 // salvage chooses a volume that is damaged in every copy, so that its readable records are moved.
 func (p *planner) salvage(row *messages.VolumeRow) {
-	if why := p.blocked(row); why != "" {
-		p.blockers = append(p.blockers, fmt.Sprintf("volume %d: %s", row.Id, why))
-		return
-	}
-	if p.salvaged < MaxSalvage {
+	if p.canEmpty(row) && p.salvaged < MaxSalvage {
 		p.salvaged++
 		p.choices = append(p.choices, choice(row, "each of its copies is damaged; what can be read is moved"))
 	}
@@ -150,9 +144,11 @@ func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 			due = append(due, row)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *messages.VolumeRow) int { return -cmp.Compare(deadShare(a), deadShare(b)) })
+	slices.SortStableFunc(due, deadestFirst)
 	return due
 }
+
+func deadestFirst(a, b *messages.VolumeRow) int { return cmp.Compare(deadShare(b), deadShare(a)) }
 
 func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Node) })
@@ -160,12 +156,8 @@ func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
 
 // take chooses a volume with content, unless it cannot be emptied or a limit is reached.
 func (p *planner) take(row *messages.VolumeRow, cause string) {
-	if why := p.blocked(row); why != "" {
-		p.blockers = append(p.blockers, fmt.Sprintf("volume %d: %s", row.Id, why))
-		return
-	}
 	live := uint64(row.LiveBytes)
-	if p.retiring >= MaxRetiring || p.retiring > 0 && p.bytes+live > MaxRetiringBytes {
+	if !p.canEmpty(row) || p.retiring >= MaxRetiring || p.retiring > 0 && p.bytes+live > MaxRetiringBytes {
 		return
 	}
 	p.retiring++
@@ -173,19 +165,10 @@ func (p *planner) take(row *messages.VolumeRow, cause string) {
 	p.choices = append(p.choices, choice(row, cause))
 }
 
-// blocked says why a volume cannot be emptied now.
-func (p *planner) blocked(row *messages.VolumeRow) string {
-	switch {
-	case len(row.Lost) > 0:
-		return "a part of it is lost; it stays until the files in it are deleted"
-	case !Damaged(row) && !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
-		return m.Verified && !m.Damaged
-	}):
-		return "none of its copies is verified yet"
-	case !p.open[row.Tier]:
-		return fmt.Sprintf("tier %d has no open volume that could take its content", row.Tier)
-	}
-	return ""
+// canEmpty reports whether a volume can be emptied now. One with a lost part stays until the files in it are deleted.
+func (p *planner) canEmpty(row *messages.VolumeRow) bool {
+	whole := func(m *messages.VolumeMember) bool { return m.Verified && !m.Damaged }
+	return len(row.Lost) == 0 && p.open[row.Tier] && (Damaged(row) || slices.ContainsFunc(row.Members, whole))
 }
 
 // merge takes small volumes of a tier together, at least two, the smallest first.
@@ -194,7 +177,7 @@ func (p *planner) merge(rows []*messages.VolumeRow) {
 		var small []*messages.VolumeRow
 		for _, row := range rows {
 			if row.Tier == tier && row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 &&
-				row.SealedEnd < p.mergeBelow && !Damaged(row) && p.blocked(row) == "" && !p.chosen(row.Id) {
+				row.SealedEnd < p.mergeBelow && !Damaged(row) && p.canEmpty(row) && !p.chosen(row.Id) {
 				small = append(small, row)
 			}
 		}

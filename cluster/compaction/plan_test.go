@@ -50,7 +50,6 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		rows     []*messages.VolumeRow
 		settings *messages.Settings
 		want     []uint64
-		blockers int
 	}{
 		"an open volume is left alone": {rows: []*messages.VolumeRow{volume(1, open, 0, 0)}},
 		"no live data": {rows: []*messages.VolumeRow{
@@ -83,7 +82,7 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 			want: []uint64{2}},
 		"no verified copy": {rows: []*messages.VolumeRow{volume(1, open, 0, 5),
 			with(volume(2, sealed, 1000, 1), func(v *messages.VolumeRow) { v.Members[0].Verified = false })},
-			blockers: 1},
+		},
 		"each copy is damaged": {rows: []*messages.VolumeRow{volume(1, open, 0, 5), bad(2, 999, "!!")},
 			want: []uint64{2}},
 		"also with a copy that a job has begun": {rows: []*messages.VolumeRow{volume(1, open, 0, 5), bad(2, 999, "!j")},
@@ -94,7 +93,7 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		"one may be, when its worker is back": {rows: []*messages.VolumeRow{
 			volume(1, open, 0, 5), bad(2, 999, "!?"),
 		}},
-		"damaged, and nowhere to go": {rows: []*messages.VolumeRow{bad(2, 999, "!")}, blockers: 1},
+		"damaged, and nowhere to go": {rows: []*messages.VolumeRow{bad(2, 999, "!")}},
 		"a damaged one is not merged": {rows: []*messages.VolumeRow{volume(1, open, 0, 5), volume(3, retiring, 9, 9),
 			volume(4, retiring, 9, 9),
 			with(bad(2, 40, "!"), func(v *messages.VolumeRow) { v.SealedEnd = 50 }), volume(5, sealed, 50, 45),
@@ -105,10 +104,10 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		"a lost range": {rows: []*messages.VolumeRow{volume(1, open, 0, 5),
 			with(volume(2, sealed, 1000, 1), func(v *messages.VolumeRow) {
 				v.Lost = []*messages.LostRange{{From: 1, To: 2}}
-			})}, blockers: 1},
+			})}},
 		"nowhere to go": {rows: []*messages.VolumeRow{
 			with(volume(1, open, 0, 5), func(v *messages.VolumeRow) { v.Tier = 2 }), volume(2, sealed, 1000, 1),
-		}, blockers: 1},
+		}},
 		"two small ones are merged": {rows: []*messages.VolumeRow{
 			volume(1, open, 0, 5), volume(2, sealed, 99, 90), volume(3, sealed, 50, 45), volume(4, sealed, 100, 99),
 		},
@@ -123,14 +122,13 @@ func TestPlan_ChoosesWhatIsWorthIt(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			choices, blockers := compaction.Plan(c.rows, c.settings, roomy)
+			choices := compaction.Plan(c.rows, c.settings, roomy)
 			var got []uint64
 			for _, chosen := range choices {
 				got = append(got, chosen.Volume)
 				assert.NotEmpty(t, chosen.Cause)
 			}
 			assert.Equal(t, c.want, got)
-			assert.Len(t, blockers, c.blockers)
 		})
 	}
 }
@@ -140,7 +138,7 @@ func TestPlan_EmptiesABoundedNumberOfDamagedVolumes(t *testing.T) {
 	for id := range uint64(2 * compaction.MaxSalvage) {
 		rows = append(rows, bad(id+10, 9, "!"))
 	}
-	choices, _ := compaction.Plan(rows, nil, roomy)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Len(t, choices, compaction.MaxSalvage-1)
 }
 
@@ -149,7 +147,7 @@ func TestPlan_GivesUpABoundedNumberOfEmptyVolumes(t *testing.T) {
 	for id := range uint64(3 * compaction.MaxDead) {
 		rows = append(rows, volume(id+1, sealed, 10, 0))
 	}
-	choices, _ := compaction.Plan(rows, nil, roomy)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Len(t, choices, compaction.MaxDead)
 }
 
@@ -159,13 +157,13 @@ func full(*messages.VolumeRow) compaction.Pressure { return compaction.Squeezed 
 
 func TestPlan_OnAFullDiskLittleThatIsDeadIsWorthIt(t *testing.T) {
 	rows := []*messages.VolumeRow{volume(1, open, 0, 5), volume(2, sealed, 1000, 940), volume(3, sealed, 1000, 960)}
-	choices, _ := compaction.Plan(rows, nil, roomy)
+	choices := compaction.Plan(rows, nil, roomy)
 	assert.Empty(t, choices)
-	choices, _ = compaction.Plan(rows, nil, full)
+	choices = compaction.Plan(rows, nil, full)
 	if assert.Len(t, choices, 1) {
 		assert.EqualValues(t, 2, choices[0].Volume)
 	}
-	choices, _ = compaction.Plan(rows, &messages.Settings{}, full)
+	choices = compaction.Plan(rows, &messages.Settings{}, full)
 	assert.Empty(t, choices, "what an operator has switched off stays off")
 }
 
@@ -184,7 +182,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		row := volume(2, sealed, 1024*mib, c.live)
 		row.LiveRecords = &c.records
 		rows := []*messages.VolumeRow{volume(1, open, 0, 5), row}
-		choices, _ := compaction.Plan(rows, nil, roomy)
+		choices := compaction.Plan(rows, nil, roomy)
 		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)
 		assert.Equal(t, !c.whenRoomy, compaction.NewRest(&compaction.Space{}).AtRest(row), c.what)
 		nearlyFull := &compaction.Space{
@@ -193,7 +191,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 				"n-1": {Report: &messages.CapacityReport{TotalBytes: 100 << 30, FreeBytes: 5 << 30}},
 			},
 		}
-		choices, _ = compaction.Plan(rows, nil, nearlyFull.Pressure)
+		choices = compaction.Plan(rows, nil, nearlyFull.Pressure)
 		assert.Equal(t, c.due, len(choices) == 1, "%s: it is compacted before files are evicted", c.what)
 		row.State = open
 		assert.Equal(t, c.whenRoomy, compaction.SealToReclaim(row, 1024*mib, 1<<40, nil, compaction.Roomy), c.what)

@@ -6,8 +6,9 @@ import (
 	"tiercel/messages"
 )
 
-// Rest is the rule for the volumes that compaction need not look at: sealed, intact, with too little dead content, too
-// large to merge, and on no disk that is short of space. It sums up what they add to a Report.
+// Rest is the rule for the volumes that compaction need not look at: sealed, intact, too large to merge, and with
+// too little dead content even if their disks need space. It sums up what they, and the Surplus, add to a Report and to
+// the Needs.
 type Rest struct {
 	deadShare        float64
 	mergeBelow       uint64
@@ -16,7 +17,8 @@ type Rest struct {
 	short            map[string]bool
 
 	dead, freeable, pinned int64
-	byBackup               []int64 // parallel to backups
+	byBackup               []int64          // parallel to backups
+	freeing                map[string]int64 // by node, what ordinary compaction will free
 }
 
 // NewRest returns the rule for the settings and backups of s. It knows of no disk that is short of space yet.
@@ -24,6 +26,7 @@ func NewRest(s *Space) *Rest {
 	return &Rest{
 		deadShare: DeadShareOf(s.Settings), mergeBelow: s.Settings.GetMergeBelowBytes(), evictable: s.Evictable,
 		backups: s.Backups, lasting: s.lasting(), short: make(map[string]bool), byBackup: make([]int64, len(s.Backups)),
+		freeing: make(map[string]int64),
 	}
 }
 
@@ -49,9 +52,25 @@ func (r *Rest) Learn(s *Space, nodes []string) (changed []string) {
 
 // AtRest reports whether a volume needs no attention.
 func (r *Rest) AtRest(row *messages.VolumeRow) bool {
+	pressure := Roomy
+	if onShortDisk(row, func(node string) bool { return r.short[node] }) {
+		pressure = Squeezed
+	}
 	return row.State == messages.VolumeState_SEALED && row.LiveBytes > 0 && row.SealedEnd >= r.mergeBelow &&
-		!Roomy.worthCompacting(row, length(row), r.deadShare) && !Damaged(row) &&
-		!onShortDisk(row, func(node string) bool { return r.short[node] })
+		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row)
+}
+
+// Candidates is how many sealed volumes stay due from one round to the next. As many of the others join them in turns,
+// so a round costs the same however large the backlog is. Redis chooses keys for eviction in the same way.
+const Candidates = 512
+
+// Surplus returns the intact, sealed volumes other than the Candidates with the most dead content.
+func Surplus(due []*messages.VolumeRow) []*messages.VolumeRow {
+	due = slices.DeleteFunc(slices.Clone(due), func(row *messages.VolumeRow) bool {
+		return row.State != messages.VolumeState_SEALED || Damaged(row)
+	})
+	slices.SortStableFunc(due, deadestFirst)
+	return due[min(len(due), Candidates):]
 }
 
 // Count adds a volume at rest to the sums, or subtracts it.
@@ -61,6 +80,10 @@ func (r *Rest) Count(row *messages.VolumeRow, sign int64) {
 	r.freeable += sign * int64(freeableBytes(row, r.evictable, r.lasting))
 	if Pinned(r.backups, row) {
 		r.pinned += dead
+	} else if willBeFreed(row, Short, r.deadShare) {
+		for _, m := range row.Members {
+			r.freeing[m.Node] += sign * int64(deadBytes(row))
+		}
 	}
 	for i, b := range r.backups {
 		if Holds(b, row) {

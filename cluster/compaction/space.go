@@ -90,15 +90,22 @@ func (s *Space) freeable(row *messages.VolumeRow, pressure Pressure) bool {
 		}
 		return SealToReclaim(row, row.CommittedEnd, disk, s.Settings, pressure)
 	}
+	return willBeFreed(row, pressure, DeadShareOf(s.Settings))
+}
+
+// willBeFreed is freeable for a volume that is not open.
+func willBeFreed(row *messages.VolumeRow, pressure Pressure, share float64) bool {
 	return row.LiveBytes == 0 || len(row.Lost) == 0 && !Damaged(row) &&
-		(row.State == messages.VolumeState_RETIRING ||
-			pressure.worthCompacting(row, length(row), DeadShareOf(s.Settings)))
+		(row.State == messages.VolumeState_RETIRING || pressure.worthCompacting(row, length(row), share))
 }
 
 // Needs returns the workers that stay short of space after ordinary compaction, in the order of nodes, and how many
 // bytes should be freed on each: by eviction if possible, else by compacting volumes with less dead content.
 func (s *Space) Needs(nodes []string) (needs []*messages.Evict_Need) {
 	freeing, read := make(map[string]int64), s.read()
+	if s.Rest != nil {
+		maps.Copy(freeing, s.Rest.freeing)
+	}
 	for _, row := range s.Rows {
 		if !s.freeable(row, Short) || Pinned(s.Backups, row) {
 			continue

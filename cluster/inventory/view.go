@@ -23,13 +23,16 @@ type View struct {
 	rows   map[uint64]*messages.VolumeRow
 	due    map[uint64]*messages.VolumeRow // the rows that are not at rest
 	byNode ByNode
+	// postponed has the volumes that need attention but count as at rest, and turns the order in which they resume.
+	postponed map[uint64]bool
+	turns     []uint64
 }
 
 // NewView returns an empty view.
 func NewView() *View {
 	return &View{
 		cursor: &messages.VolumeCursor{}, rows: make(map[uint64]*messages.VolumeRow),
-		due: make(map[uint64]*messages.VolumeRow), byNode: make(ByNode),
+		due: make(map[uint64]*messages.VolumeRow), byNode: make(ByNode), postponed: make(map[uint64]bool),
 	}
 }
 
@@ -86,12 +89,38 @@ func (v *View) withdraw(row *messages.VolumeRow) {
 		v.rule.Count(row, -1)
 	}
 	delete(v.due, row.Id)
+	delete(v.postponed, row.Id)
+}
+
+// Postpone counts due volumes as at rest until they change, are checked again, or Resume returns to them.
+func (v *View) Postpone(rows []*messages.VolumeRow) {
+	for _, row := range rows {
+		delete(v.due, row.Id)
+		v.postponed[row.Id] = true
+		v.rule.Count(row, 1)
+	}
+}
+
+// Resume makes up to n postponed volumes due again. All of them get a turn before any gets another.
+func (v *View) Resume(n int) {
+	for n > 0 && len(v.postponed) > 0 {
+		if len(v.turns) == 0 {
+			v.turns = slices.Sorted(maps.Keys(v.postponed))
+		}
+		id := v.turns[0]
+		if v.turns = v.turns[1:]; v.postponed[id] {
+			v.withdraw(v.rows[id])
+			v.classify(v.rows[id])
+			n--
+		}
+	}
 }
 
 // Judge applies a new rule, whose sums are zero, to all volumes.
 func (v *View) Judge(rule Rule) {
 	v.rule = rule
 	clear(v.due)
+	clear(v.postponed)
 	for _, row := range v.rows { // a set and sums: the order does not matter
 		v.classify(row)
 	}

@@ -15,7 +15,11 @@ import (
 	"tiercel/messages"
 )
 
-const maxBucketsListed = 10_000
+const (
+	maxBucketsListed = 10_000
+	// maxBucketPages limits the search for buckets, because a tenant may have millions of files at its top.
+	maxBucketPages = 100
+)
 
 type bucketEntry struct{ Name, CreationDate, BucketRegion string }
 
@@ -32,19 +36,11 @@ func (r *request) listBuckets() error {
 			"Argument max-buckets must be an integer between 1 and 10000.")
 	}
 	prefix, after, region := r.param("prefix"), r.param("continuation-token"), r.param("bucket-region")
-	records := make(map[string]*messages.FileRow)
-	collect := func(page *messages.ListReply) error {
-		for _, dir := range page.Prefixes {
-			records[strings.Trim(dir, "/")] = nil
-		}
-		for _, file := range page.Files {
-			if name, isRecord := strings.CutPrefix(file.Path, bucketsDir); isRecord {
-				records[name] = file.Row
-			}
-		}
-		return nil
+	if after != "" && !isBucketName(after) {
+		return s3err.InvalidArgument("continuation-token", after, "The continuation token provided is incorrect")
 	}
-	if err := cmp.Or(r.eachPage("/", "/", collect), r.eachPage(bucketsDir, "/", collect)); err != nil {
+	records, err := r.findBuckets(prefix, after)
+	if err != nil {
 		return err
 	}
 	out := struct {
@@ -68,6 +64,33 @@ func (r *request) listBuckets() error {
 	return r.reply("ListAllMyBucketsResult", out)
 }
 
+// findBuckets returns the names that may be buckets, with their records. A plain directory has none.
+func (r *request) findBuckets(prefix, after string) (map[string]*messages.FileRow, error) {
+	records := make(map[string]*messages.FileRow)
+	if !shortName.MatchString(prefix) {
+		return records, nil
+	}
+	for _, dir := range []string{"/", bucketsDir} {
+		next := dir + after
+		for pages := 0; pages < maxBucketPages && next != ""; pages++ {
+			page, err := r.entries(&messages.List{Prefix: dir + prefix, Delimiter: "/", After: next})
+			if err != nil {
+				return nil, err
+			}
+			for _, name := range page.Prefixes {
+				records[strings.Trim(name, "/")] = nil
+			}
+			for _, file := range page.Files {
+				if name, isRecord := strings.CutPrefix(file.Path, bucketsDir); isRecord {
+					records[name] = file.Row
+				}
+			}
+			next = page.Next
+		}
+	}
+	return records, nil
+}
+
 func (r *request) headBucket() error {
 	r.setHeader("x-amz-bucket-region", regionOf(r.record.row))
 	return nil
@@ -77,7 +100,8 @@ func (r *request) getLocation() error {
 	return r.reply("LocationConstraint", r.record.setting(metaLocation))
 }
 
-var locationName = regexp.MustCompile(`^[A-Za-z0-9_.-]{0,64}$`)
+// shortName matches the names of locations, and the prefixes of all bucket names.
+var shortName = regexp.MustCompile(`^[A-Za-z0-9_.-]{0,64}$`)
 
 // createBucket creates a bucket. A directory that is already there becomes one with its files. The location is only a
 // label, which tools such as Terraform read back.
@@ -94,7 +118,7 @@ func (r *request) createBucket() error {
 	switch {
 	case strings.Contains(r.bucket, ".-") || strings.Contains(r.bucket, "-."):
 		return errBucketName.With("BucketName", r.bucket)
-	case !locationName.MatchString(in.LocationConstraint):
+	case !shortName.MatchString(in.LocationConstraint):
 		return s3err.New(http.StatusBadRequest, "InvalidLocationConstraint",
 			"The specified location-constraint is not valid").With("LocationConstraint", in.LocationConstraint)
 	}

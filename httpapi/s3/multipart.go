@@ -214,7 +214,7 @@ func (r *request) abortUpload() error {
 
 // abortAll ends the uploads of a bucket that is being deleted.
 func (r *request) abortAll() error {
-	return r.eachPage(model.UploadsDir, "", func(page *messages.ListReply) error {
+	return r.eachPage(model.UploadsDir, func(page *messages.ListReply) error {
 		for _, file := range page.Files {
 			if metaBucket.In(file.Row.Meta) != r.bucket {
 				continue

@@ -187,9 +187,9 @@ func (r *request) entries(req *messages.List) (*messages.ListReply, error) {
 }
 
 // eachPage calls fn with each page of a listing.
-func (r *request) eachPage(prefix, delimiter string, fn func(*messages.ListReply) error) error {
+func (r *request) eachPage(prefix string, fn func(*messages.ListReply) error) error {
 	for after := ""; ; {
-		page, err := r.entries(&messages.List{Prefix: prefix, Delimiter: delimiter, After: after})
+		page, err := r.entries(&messages.List{Prefix: prefix, After: after})
 		if err == nil {
 			err = fn(page)
 		}

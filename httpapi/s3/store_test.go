@@ -24,8 +24,9 @@ type rowStore struct {
 	versioning    []*messages.VersioningRow // the last one that was set
 	unavailable   string                    // a path whose stat fails
 	beforePut     func(*model.PutRequest) error
-	open          int    // readers of content that have not been closed
-	afterList     func() // called once, between the next list and its reply
+	open          int                                      // readers of content that have not been closed
+	afterList     func()                                   // called once, between the next list and its reply
+	list          func(*messages.List) *messages.ListReply // answers instead of the rows, if it is not nil
 }
 
 func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
@@ -100,6 +101,9 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 		if strings.HasPrefix(name, req.Tenant+req.Prefix) {
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
 		}
+	}
+	if s.list != nil {
+		reply = s.list(req)
 	}
 	s.mu.Unlock()
 	if then := s.afterList; then != nil {

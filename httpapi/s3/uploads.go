@@ -111,7 +111,7 @@ func (r *request) listUploads() error {
 
 // firstUploads returns the entries of a page, and one more if there is one.
 func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
-	err = r.eachPage(model.UploadsDir, "", func(page *messages.ListReply) error {
+	err = r.eachPage(model.UploadsDir, func(page *messages.ListReply) error {
 		for _, file := range page.Files {
 			u := r.describeUpload(strings.TrimPrefix(file.Path, model.UploadsDir), file.Row)
 			rest, wanted := strings.CutPrefix(u.Key, l.prefix)

@@ -144,6 +144,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.job = job
 		}
 	}
+	c.view.Resume(rules.Candidates)
 	c.space.Rows = c.view.Due()
 	c.askReaders(ctx, c.space.Rows)
 	c.space.Readers = c.readerPins()
@@ -162,6 +163,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	report.Applied = s.Applied
 	report.Reclaiming = (report.Reclaiming || evicting) && c.job.GetState() != messages.JobState_PAUSED
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
+	c.view.Postpone(rules.Surplus(c.space.Rows))
 }
 
 // follow updates the view, and reports whether it has caught up with the catalog.
@@ -196,8 +198,7 @@ func (c *Compactor) planVolumes(ctx *runtime.Context) {
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {
-		choices, _ := rules.Plan(rows, c.cluster.GetSettings(), c.space.Pressure)
-		for _, choice := range choices {
+		for _, choice := range rules.Plan(rows, c.cluster.GetSettings(), c.space.Pressure) {
 			if !c.pass.writesTo(choice.Volume) {
 				c.retire(ctx, choice)
 			}

@@ -1,5 +1,7 @@
 package sim
 
+import "time"
+
 // failNow is a message that makes the receiving actor panic. To its supervisor this looks like a bug in the actor.
 type failNow struct{}
 
@@ -8,6 +10,17 @@ type failNow struct{}
 func (n *Node) Fail(path string) {
 	if n.proc != nil {
 		n.proc.system.Root.Send(n.proc.Local(path), failNow{})
+	}
+}
+
+// Stall keeps the actor at path from handling messages for d, as a blocking call would. It ends with the process.
+func (n *Node) Stall(path string, d time.Duration) {
+	if p := n.proc; p != nil {
+		if p.stalledUntil == nil {
+			p.stalledUntil = make(map[string]time.Duration)
+		}
+		p.stalledUntil[path] = max(p.stalledUntil[path], n.world.now+d)
+		n.world.record(p, path, "stall", "", nil)
 	}
 }
 

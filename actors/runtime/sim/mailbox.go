@@ -83,6 +83,10 @@ func (m *mailbox) schedule() {
 
 // run handles one message.
 func (m *mailbox) run() {
+	if left := m.proc.stalledUntil[m.name] - m.proc.world.now; left > 0 {
+		m.proc.push(left, m.run)
+		return
+	}
 	m.scheduled = false
 	if !m.ready() {
 		return

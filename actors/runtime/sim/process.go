@@ -27,8 +27,9 @@ type process struct {
 	system       *actor.ActorSystem
 	root         *runtime.Root
 	counters     runtime.Counters
-	incarnations map[model.NodeID]uint64 // highest incarnation
-	watches      map[string][]watch      // by address
+	incarnations map[model.NodeID]uint64  // highest incarnation
+	watches      map[string][]watch       // by address
+	stalledUntil map[string]time.Duration // by path
 }
 
 var _ runtime.Host = (*process)(nil)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -35,6 +37,9 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	command(t, "mount", "-o", "remount,size=256m", small.at)
 	d.says("ready http=")
 	d.s.kill()
+	d.restart()
+	d.stallUntilThereIsRoom(small)
+	d.s.kill()
 
 	failing := ext4(t, disks, 2)
 	moveIndex(failing)
@@ -48,6 +53,26 @@ func TestDisk_OneThatIsFullOrFailsUnderTheIndexLosesNothing(t *testing.T) {
 	command(t, "mount", "-o", "loop", filepath.Join(disks, "disk-2"), failing.at)
 	d.restart()
 	d.s.kill()
+}
+
+// stallUntilThereIsRoom fills the disk of the index while the node serves, and frees it once the catalog has stalled.
+func (d *indexDrill) stallUntilThereIsRoom(index *disk) {
+	ballast := filepath.Join(index.at, "ballast")
+	require.ErrorIs(d.t, os.WriteFile(ballast, make([]byte, 256<<20), 0o600), syscall.ENOSPC)
+	var writing sync.WaitGroup
+	var stop atomic.Bool
+	writing.Go(func() {
+		for batch := 1000; !stop.Load(); batch++ {
+			_ = d.post(batch) // it may time out
+		}
+	})
+	defer stop.Store(true)
+	d.says("the catalog has stopped applying the log")
+	require.Contains(d.t, string(d.must(http.MethodGet, "/cluster/status", nil)), "the file index waits for room")
+	stop.Store(true)
+	require.NoError(d.t, os.Remove(ballast))
+	writing.Wait()
+	d.fill(1)
 }
 
 // The disk drops all that was not synced, as in a power loss. The index is behind the log, and has flushed before.

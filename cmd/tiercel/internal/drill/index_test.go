@@ -57,18 +57,30 @@ func (d *indexDrill) must(method, path string, body []byte) []byte {
 
 func (d *indexDrill) fill(batches int) {
 	for range batches {
-		var body bytes.Buffer
-		w := tar.NewWriter(&body)
-		for i := range filesPerBatch {
-			require.NoError(d.t, w.WriteHeader(&tar.Header{Name: batchPath(d.batches, i)[1:]}))
-		}
-		require.NoError(d.t, w.Close())
-		resp, err := http.Post(d.s.base+"/batch", "application/x-tar", &body)
-		require.NoError(d.t, err)
-		require.NoError(d.t, resp.Body.Close())
-		require.Equal(d.t, http.StatusOK, resp.StatusCode)
+		require.NoError(d.t, d.post(d.batches))
 		d.batches++
 	}
+}
+
+// post stores the empty files of a batch.
+func (d *indexDrill) post(batch int) error {
+	var body bytes.Buffer
+	w := tar.NewWriter(&body)
+	for i := range filesPerBatch {
+		_ = w.WriteHeader(&tar.Header{Name: batchPath(batch, i)[1:]}) // Close returns its error
+	}
+	if err := w.Close(); err != nil {
+		return err
+	}
+	resp, err := http.Post(d.s.base+"/batch", "application/x-tar", &body)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("batch %d: %s", batch, resp.Status)
+	}
+	return nil
 }
 
 // killUnderLoad kills the node while files are being overwritten and deleted.

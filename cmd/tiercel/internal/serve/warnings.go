@@ -14,7 +14,8 @@ func (s *serving) ownWarnings() []*messages.Warning {
 	return append(warning.Unprotected.Each(s.cfg.Warnings()...), warning.OnNode(node, s.fileWarnings())...)
 }
 
-// fileWarnings returns the warnings about certificates, tokens, link secrets and the audit log. It may wait for a disk.
+// fileWarnings returns the warnings about certificates, tokens, link secrets, the index and the audit log. It may wait
+// for a disk.
 func (s *serving) fileWarnings() []*messages.Warning {
 	out := warning.ReloadFailed.Each(s.secrets.peers.Warnings()...)
 	if t := s.secrets.tokens; t != nil {
@@ -22,6 +23,10 @@ func (s *serving) fileWarnings() []*messages.Warning {
 	}
 	if c := s.secrets.certs; c != nil {
 		out = append(out, c.Warnings()...)
+	}
+	if s.indexes.DiskFull() {
+		out = append(out, warning.DiskFull.Each("the file index waits for room on its disk; free some space, "+
+			"or this node cannot serve as master")...)
 	}
 	return append(out, warning.AuditFailing.Each(s.secrets.audit.Warnings()...)...)
 }
@@ -38,10 +43,6 @@ func (s *serving) watchWarnings() func() []*messages.Warning {
 	})
 	return func() []*messages.Warning {
 		out := slices.Concat(*ofFiles.Load(), warning.PeerUnreachable.Each(s.node.OneWay()...))
-		if s.indexes.DiskFull() {
-			out = append(out, warning.DiskFull.Each("the file index waits for room on its disk, and writes will stop "+
-				"unless you free some space")...)
-		}
 		if redone := s.notices.Load(); redone != nil {
 			out = append(out, warning.ChangesRedone.Each(*redone...)...)
 		}
