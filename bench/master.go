@@ -56,6 +56,7 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 	volumes := flags.Int("volumes", 0, "measure idle master, status and failover with this many sealed volumes instead")
 	flags.Float64Var(&o.DeadShare, "dead-share", 0.1, "of each of these volumes; from 0.3 they all wait for compaction")
 	repair := flags.Int("repair", 0, "measure the repair of a lost worker with this many `copies` of 1 GiB instead")
+	restart := flags.Int("restart", 0, "measure how a voter opens an index with this many `volumes` instead")
 	if err := parse(flags, arguments, "interval", "killed"); err != nil {
 		return err
 	}
@@ -66,6 +67,14 @@ func masterCommand(ctx context.Context, w io.Writer, arguments []string) error {
 		o.Measuring = func(part string) func() {
 			return profile(filepath.Join(profiles, fmt.Sprintf("%d-%s.pprof", o.Workers, part)))
 		}
+	}
+	if *restart > 0 {
+		o.Workers = slices.Max(workers)
+		took, heap, err := master.RunRestart(o, *restart)
+		if err == nil {
+			fmt.Fprintf(w, "%s\n%d volumes: %.1f s, %d MiB of heap\n", machine(), *restart, took.Seconds(), heap>>20)
+		}
+		return err
 	}
 	if *volumes > 0 || *repair > 0 {
 		return masterWithVolumes(w, &o, workers, *volumes, *repair)

@@ -13546,7 +13546,7 @@ type RaftMessages struct {
 	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log has lost entries; it gives the log up when the leader can spare it
 	// The only voter asks its standby for what its log lacks, before it leads; also in the answer.
 	Alone         bool `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`
-	Stalled       bool `protobuf:"varint,20,opt,name=stalled,proto3" json:"stalled,omitempty"` // the sender's catalog applies no entries, so it cannot serve as master
+	Lagging       bool `protobuf:"varint,20,opt,name=lagging,proto3" json:"lagging,omitempty"` // the sender's catalog is stalled or far behind its log, so it cannot serve as master
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13707,9 +13707,9 @@ func (x *RaftMessages) GetAlone() bool {
 	return false
 }
 
-func (x *RaftMessages) GetStalled() bool {
+func (x *RaftMessages) GetLagging() bool {
 	if x != nil {
-		return x.Stalled
+		return x.Lagging
 	}
 	return false
 }
@@ -17826,7 +17826,7 @@ const file_messages_actors_proto_rawDesc = "" +
 	"\tlast_term\x18\x11 \x01(\x04R\blastTerm\x12\x18\n" +
 	"\aleaving\x18\x12 \x01(\bR\aleaving\x12\x14\n" +
 	"\x05alone\x18\x13 \x01(\bR\x05alone\x12\x18\n" +
-	"\astalled\x18\x14 \x01(\bR\astalled\"s\n" +
+	"\alagging\x18\x14 \x01(\bR\alagging\"s\n" +
 	"\n" +
 	"Superseded\x12\x1d\n" +
 	"\n" +

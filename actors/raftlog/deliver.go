@@ -15,9 +15,9 @@ import (
 type window struct {
 	batches []batch // oldest first
 	bytes   int
-	// stalled is set from the moment the window is full until the catalog has been sent all committed entries.
+	// overrun is set from the moment the window is full until the catalog has been sent all committed entries.
 	// Meanwhile the leader refuses proposals.
-	stalled bool
+	overrun bool
 }
 
 // batch is one ApplyEntries.
@@ -35,7 +35,7 @@ func (l *Log) updateWindow() {
 		w.bytes -= w.batches[0].bytes
 		w.batches = w.batches[1:]
 	}
-	w.stalled = w.full() || w.stalled && l.delivered < l.committed
+	w.overrun = w.full() || w.overrun && l.delivered < l.committed
 }
 
 // deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full.

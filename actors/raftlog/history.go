@@ -78,7 +78,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
 		Node: string(ctx.Runtime().Node()),
 		Term: l.state.GetTerm(), Remembered: l.history.reported[to],
-		Leaving: l.history.replaced || l.history.loss+l.history.restored != "", Stalled: l.catalogStalled(),
+		Leaving: l.history.replaced || l.history.loss+l.history.restored != "", Lagging: l.catalogLags(),
 	}
 	m.Last, m.LastTerm = l.end()
 	// A follower reports nothing to a member before it has heard what that member remembers (see checkStart).

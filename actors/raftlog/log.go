@@ -292,7 +292,7 @@ func (l *Log) refuseProposal() error {
 	case l.diskFull:
 		return model.Errorf(model.CodeClusterFull, "propose",
 			"the disk of the log is full; free some space, the write is tried again")
-	case l.window.stalled || !l.attached:
+	case l.window.overrun || !l.attached:
 		return model.Errorf(model.CodeOverloaded, "propose", "the catalog is behind the log; the write is tried again")
 	}
 	return nil

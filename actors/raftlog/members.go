@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -105,12 +107,20 @@ func (l *Log) onTransfer(ctx *runtime.Context, m *messages.TransferLeadership) {
 	l.advanceAll(ctx)
 }
 
-// successor returns the other voter with the longest log among those that could lead, or 0.
+// successor returns the other voter with the longest log among those that could lead, or 0. The rank of the
+// candidates decides between equal logs.
 func (l *Log) successor(ctx *runtime.Context) (best uint64) {
 	progress := l.progress(ctx)
+	rank := func(id uint64) int {
+		if rank, ok := l.silence.ranks[id]; ok {
+			return int(rank)
+		}
+		return math.MaxInt32
+	}
 	for _, id := range l.conf.Voters {
-		if id != l.cfg.RaftID && l.history.leaving[id] == nil && !l.peers.stalled[id] &&
-			progress[id].GetRecentlyActive() && progress[id].GetMatch() > progress[best].GetMatch() {
+		if id != l.cfg.RaftID && l.history.leaving[id] == nil && !l.peers.lagging[id] &&
+			progress[id].GetRecentlyActive() &&
+			cmp.Or(cmp.Compare(progress[id].GetMatch(), progress[best].GetMatch()), rank(best)-rank(id)) > 0 {
 			best = id
 		}
 	}
@@ -131,8 +141,9 @@ func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 	case l.history.leaving[to] != nil:
 		return model.Errorf(model.CodeConflict, op,
 			"the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
-	case l.peers.stalled[to]:
-		return model.Errorf(model.CodeConflict, op, "the node's catalog applies no entries; check the disk of its index")
+	case l.peers.lagging[to]:
+		return model.Errorf(model.CodeConflict, op,
+			"the node's catalog is behind its log; if that lasts, check the disk of its index")
 	case !p.GetRecentlyActive():
 		return model.Errorf(model.CodeConflict, op, "the node has been silent for %d ms", p.GetSilentMs())
 	case !p.GetCaughtUp(): // during the transfer Raft takes no proposals until the other voter has all entries

@@ -23,13 +23,13 @@ type peers struct {
 	lastSeen map[uint64]time.Time // when each was heard last
 	sent     map[uint64]time.Time // when each was sent a snapshot that it has not confirmed
 	fetching map[uint64]uint64    // index of the snapshot that each is fetching, or has installed
-	stalled  map[uint64]bool      // whether the catalog of each is stalled, as last reported
+	lagging  map[uint64]bool      // catalogLags of each, as last reported
 }
 
 func newPeers() peers {
 	return peers{
 		nodes: make(map[uint64]model.NodeID), lastSeen: make(map[uint64]time.Time), sent: make(map[uint64]time.Time),
-		fetching: make(map[uint64]uint64), stalled: make(map[uint64]bool),
+		fetching: make(map[uint64]uint64), lagging: make(map[uint64]bool),
 	}
 }
 
@@ -109,7 +109,7 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 		return
 	}
 	l.peers.nodes[m.From] = model.NodeID(m.Node)
-	l.peers.lastSeen[m.From], l.peers.stalled[m.From] = ctx.Now(), m.Stalled
+	l.peers.lastSeen[m.From], l.peers.lagging[m.From] = ctx.Now(), m.Lagging
 	if !l.learnFrom(ctx, m) {
 		return
 	}

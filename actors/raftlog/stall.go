@@ -17,7 +17,10 @@ type stall struct {
 	ticks   int
 }
 
-func (l *Log) catalogStalled() bool { return l.stall.ticks >= stalledIntervals*l.cfg.HeartbeatTicks }
+// catalogLags reports whether the catalog is stalled, or more than the window behind.
+func (l *Log) catalogLags() bool {
+	return l.window.overrun || l.stall.ticks >= stalledIntervals*l.cfg.HeartbeatTicks
+}
 
 // watchCatalog is called every tick. A leader with a stalled catalog can answer no write, so it transfers leadership.
 func (l *Log) watchCatalog(ctx *runtime.Context) {

@@ -33,6 +33,9 @@ func TestStory_AMasterWhoseIndexStallsHandsOverToAVoterThatWorks(t *testing.T) {
 				require.Nil(t, p.put(fmt.Sprint("/models/", i), "b", nil).Error)
 			}
 			require.Equal(t, term+1, p.host.catalog.Cluster().Term, "a stalled voter has led")
+			refusal := ask[*messages.PromoteWorkerReply](p, gatewayPath,
+				&messages.PromoteWorker{Header: p.header(), Node: string(first.name)})
+			require.Contains(t, refusal.GetError().GetMessage(), "check the disk of its index")
 
 			s.world.Run(time.Minute)
 			p.host = first

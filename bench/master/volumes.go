@@ -64,6 +64,18 @@ func withWorkers(o Options, measure func(*cluster) error) error {
 	return measure(c)
 }
 
+// sealedVolume returns the row of a full volume of tier 1.
+func sealedVolume(deadShare float64, nodes ...string) *messages.VolumeRow {
+	row := &messages.VolumeRow{
+		Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, CommittedEnd: volumeBytes,
+		SealedEnd: volumeBytes, LiveBytes: int64(volumeBytes * (1 - deadShare)), Digest: []byte("full"),
+	}
+	for _, node := range nodes {
+		row.Members = append(row.Members, &messages.VolumeMember{Node: node, Verified: true})
+	}
+	return row
+}
+
 // preload gives the running voters and the stubs full, sealed volumes of tier 1, each on three random stubs.
 func (c *cluster) preload(volumes int, deadShare float64) error {
 	all, holders := c.swarm.workers, make([][3]*worker, volumes)
@@ -81,15 +93,8 @@ func (c *cluster) preload(volumes int, deadShare float64) error {
 			continue
 		}
 		rows = make([]*messages.VolumeRow, volumes)
-		for i := range rows {
-			rows[i] = &messages.VolumeRow{
-				Tier: 1, State: messages.VolumeState_SEALED, Generation: 1, CommittedEnd: volumeBytes,
-				SealedEnd: volumeBytes, LiveBytes: int64(volumeBytes * (1 - deadShare)), Digest: []byte("full"),
-			}
-			for _, w := range holders[i] {
-				rows[i].Members = append(rows[i].Members,
-					&messages.VolumeMember{Node: string(w.node.ID()), Verified: true})
-			}
+		for i, h := range holders {
+			rows[i] = sealedVolume(deadShare, string(h[0].node.ID()), string(h[1].node.ID()), string(h[2].node.ID()))
 		}
 		r.catalog.Preload(rows)
 	}

@@ -165,10 +165,14 @@ func (p *planner) take(row *messages.VolumeRow, cause string) {
 	p.choices = append(p.choices, choice(row, cause))
 }
 
-// canEmpty reports whether a volume can be emptied now. One with a lost part stays until the files in it are deleted.
-func (p *planner) canEmpty(row *messages.VolumeRow) bool {
+// canEmpty reports whether a volume can be emptied now.
+func (p *planner) canEmpty(row *messages.VolumeRow) bool { return p.open[row.Tier] && readable(row) }
+
+// readable reports whether a volume has a source to move records from. One with a lost part stays until the files in it
+// are deleted.
+func readable(row *messages.VolumeRow) bool {
 	whole := func(m *messages.VolumeMember) bool { return m.Verified && !m.Damaged }
-	return len(row.Lost) == 0 && p.open[row.Tier] && (Damaged(row) || slices.ContainsFunc(row.Members, whole))
+	return len(row.Lost) == 0 && (Damaged(row) || slices.ContainsFunc(row.Members, whole))
 }
 
 // merge takes small volumes of a tier together, at least two, the smallest first.

@@ -60,17 +60,33 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 		!pressure.worthCompacting(row, length(row), r.deadShare) && !Damaged(row)
 }
 
-// Candidates is how many sealed volumes stay due from one round to the next. As many of the others join them in turns,
-// so a round costs the same however large the backlog is. Redis chooses keys for eviction in the same way.
-const Candidates = 512
+// With a large backlog, a round plans only for a sample of it. Redis chooses keys for eviction in the same way.
+const (
+	// Candidates is how many volumes of each tier stay due for the next round, and as many of its small ones.
+	Candidates = 128
+	// Resumed is how many postponed volumes join them in each round.
+	Resumed = 512
+)
 
-// Surplus returns the intact, sealed volumes other than the Candidates with the most dead content.
-func Surplus(due []*messages.VolumeRow) []*messages.VolumeRow {
-	due = slices.DeleteFunc(slices.Clone(due), func(row *messages.VolumeRow) bool {
-		return row.State != messages.VolumeState_SEALED || Damaged(row)
+// Surplus returns the intact, sealed volumes that can be postponed: all but the Candidates with the most dead content
+// among those that Plan could choose from movable.
+func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
+	type group struct {
+		tier  uint32
+		small bool
+	}
+	kept, stays := make(map[group]int), make(map[uint64]bool)
+	for _, row := range slices.SortedStableFunc(slices.Values(movable), deadestFirst) {
+		g := group{row.Tier, row.SealedEnd < s.Settings.GetMergeBelowBytes()}
+		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
+			(row.LiveBytes <= 0 || readable(row) && (g.small || s.freeable(row, s.Pressure(row)))) {
+			kept[g]++
+			stays[row.Id] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
+		return stays[row.Id] || row.State != messages.VolumeState_SEALED || Damaged(row)
 	})
-	slices.SortStableFunc(due, deadestFirst)
-	return due[min(len(due), Candidates):]
 }
 
 // Count adds a volume at rest to the sums, or subtracts it.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/compaction"
 	"tiercel/messages"
@@ -45,25 +44,4 @@ func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 		s.Evictable = !s.Evictable
 		assert.False(t, s.Rest.Fits(s))
 	}
-}
-
-func TestSurplus_StillCountsAsSpaceThatWillBeFreed(t *testing.T) {
-	s := spaceOf(990, slices.Repeat([]int64{60, 10}, compaction.Candidates)...)
-	for _, row := range s.Rows {
-		row.SealedEnd, row.LiveBytes = row.SealedEnd>>10, row.LiveBytes>>10
-	}
-	nodes := []string{"a"}
-	decide := func() string {
-		return fmt.Sprint(compaction.Plan(s.Movable(), s.Settings, s.Pressure), s.Needs(nodes), s.Report())
-	}
-	s.Rows = append(s.Rows, &messages.VolumeRow{Id: 9999, Tier: 3, State: open})
-	want, surplus := decide(), compaction.Surplus(s.Rows)
-	require.Len(t, surplus, compaction.Candidates)
-	require.Len(t, s.Needs(nodes), 1)
-	s.Rest = compaction.NewRest(s)
-	for _, row := range surplus {
-		s.Rest.Count(row, 1)
-	}
-	s.Rows = slices.DeleteFunc(s.Rows, func(row *messages.VolumeRow) bool { return slices.Contains(surplus, row) })
-	assert.Equal(t, want, decide())
 }

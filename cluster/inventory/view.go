@@ -23,9 +23,9 @@ type View struct {
 	rows   map[uint64]*messages.VolumeRow
 	due    map[uint64]*messages.VolumeRow // the rows that are not at rest
 	byNode ByNode
-	// postponed has the volumes that need attention but count as at rest, and turns the order in which they resume.
-	postponed map[uint64]bool
-	turns     []uint64
+
+	postponed map[uint64]bool // volumes that need attention, but count as at rest
+	turns     []uint64        // the order in which Resume returns to them
 }
 
 // NewView returns an empty view.

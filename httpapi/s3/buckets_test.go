@@ -70,4 +70,5 @@ func TestListBuckets_ReadsALimitedNumberOfTheFilesAtTheTop(t *testing.T) {
 	assert.Equal(t, []string{"aaa", "zzz"}, s.buckets("max-buckets=10"), "created buckets are always listed")
 	assert.LessOrEqual(t, s.store.lists, uint64(maxBucketPages+1))
 	assert.Equal(t, []string{"yyy"}, s.buckets("prefix=y"))
+	assert.Contains(t, s.want("", "reader", "GET /?continuation-token=ggg", ""), "<Name>yyy</Name>")
 }

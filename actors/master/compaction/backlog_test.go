@@ -13,17 +13,17 @@ import (
 )
 
 func TestCompactor_PlansForAPartOfALargeBacklogAndOverlooksNoVolume(t *testing.T) {
-	const volumes, movable = 3000, 2500
+	const volumes, deadest = 3000, 2500
 	d := newDump(t, 0)
 	open := d.Status.Volumes[1]
 	d.Status.Volumes, d.Status.Cluster.Settings.CompactDeadShare = nil, rules.DefaultDeadShare
 	for id := uint64(10); id < 10+volumes; id++ {
 		row := &messages.VolumeRow{
 			Id: id, Tier: 2, State: messages.VolumeState_SEALED, SealedEnd: 1 << 30, LiveBytes: 1 << 20,
-			Members: []*messages.VolumeMember{{Node: "w-1"}},
+			Members: []*messages.VolumeMember{{Node: "w-1", Verified: true}},
 		}
-		if id == movable { // the others have more dead content, but no verified copy
-			row.LiveBytes, row.Members[0].Verified = 1<<29, true
+		if id == deadest {
+			row.LiveBytes = 1
 		}
 		d.Status.Volumes = append(d.Status.Volumes, row)
 	}
@@ -34,10 +34,15 @@ func TestCompactor_PlansForAPartOfALargeBacklogAndOverlooksNoVolume(t *testing.T
 	require.Empty(t, d.Logged, "no volume could take the content")
 
 	d.Status.Volumes, d.Status.Changes = []*messages.VolumeRow{open}, &messages.VolumeChanges{Continues: true}
-	for range volumes/rules.Candidates + 1 {
+	planned := make(map[uint64]bool)
+	for range volumes/rules.Resumed + 1 {
 		d.World.Run(compactEvery)
-		assert.LessOrEqual(t, len(c.space.Rows), 2*rules.Candidates+1)
+		assert.LessOrEqual(t, len(c.space.Rows), rules.Candidates+rules.Resumed+1)
+		for _, row := range c.space.Rows {
+			planned[row.Id] = true
+		}
 	}
-	require.NotEmpty(t, d.Logged, "a postponed volume never gets its turn")
-	assert.EqualValues(t, movable, d.Logged[0].GetRetireVolume().GetVolume())
+	assert.Len(t, planned, volumes+1, "a postponed volume never gets its turn")
+	require.NotEmpty(t, d.Logged)
+	assert.EqualValues(t, deadest, d.Logged[0].GetRetireVolume().GetVolume())
 }

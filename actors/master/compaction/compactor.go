@@ -144,7 +144,7 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 			c.job = job
 		}
 	}
-	c.view.Resume(rules.Candidates)
+	c.view.Resume(rules.Resumed)
 	c.space.Rows = c.view.Due()
 	c.askReaders(ctx, c.space.Rows)
 	c.space.Readers = c.readerPins()
@@ -157,13 +157,14 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 		}
 	}
 	c.window = c.windowBytes()
-	c.planVolumes(ctx)
+	movable := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
+	c.planVolumes(ctx, movable)
 	c.dropUnpinned(ctx)
 	report := c.space.Report()
 	report.Applied = s.Applied
 	report.Reclaiming = (report.Reclaiming || evicting) && c.job.GetState() != messages.JobState_PAUSED
 	ctx.Send(ctx.Runtime().Local(messages.CoordinatorPath), report)
-	c.view.Postpone(rules.Surplus(c.space.Rows))
+	c.view.Postpone(c.space.Surplus(movable))
 }
 
 // follow updates the view, and reports whether it has caught up with the catalog.
@@ -181,8 +182,7 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 }
 
 // planVolumes retires the volumes that are worth compacting, and starts a pass over the retiring ones.
-func (c *Compactor) planVolumes(ctx *runtime.Context) {
-	rows := rules.Keeping(c.space.Movable(), license.Of(c.cluster.GetLicense()).SingleCopyTiers())
+func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	c.ids = c.ids[:0]
 	var due []uint64
 	for _, row := range rows {

@@ -26,7 +26,7 @@ func (s *serving) fileWarnings() []*messages.Warning {
 	}
 	if s.indexes.DiskFull() {
 		out = append(out, warning.DiskFull.Each("the file index waits for room on its disk; free some space, "+
-			"or this node cannot serve as master")...)
+			"or writes will stop unless another voter can take over")...)
 	}
 	return append(out, warning.AuditFailing.Each(s.secrets.audit.Warnings()...)...)
 }
