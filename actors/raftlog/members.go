@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -107,20 +106,18 @@ func (l *Log) onTransfer(ctx *runtime.Context, m *messages.TransferLeadership) {
 	l.advanceAll(ctx)
 }
 
-// successor returns the other voter with the longest log among those that could lead, or 0. The rank of the
-// candidates decides between equal logs.
+// successor returns the best candidate among the other voters that could lead now, or 0.
 func (l *Log) successor(ctx *runtime.Context) (best uint64) {
 	progress := l.progress(ctx)
-	rank := func(id uint64) int {
+	rank := func(id uint64) uint32 {
 		if rank, ok := l.silence.ranks[id]; ok {
-			return int(rank)
+			return rank
 		}
-		return math.MaxInt32
+		return math.MaxUint32
 	}
 	for _, id := range l.conf.Voters {
 		if id != l.cfg.RaftID && l.history.leaving[id] == nil && !l.peers.lagging[id] &&
-			progress[id].GetRecentlyActive() &&
-			cmp.Or(cmp.Compare(progress[id].GetMatch(), progress[best].GetMatch()), rank(best)-rank(id)) > 0 {
+			progress[id].GetRecentlyActive() && progress[id].GetCaughtUp() && (best == 0 || rank(id) < rank(best)) {
 			best = id
 		}
 	}

@@ -17,9 +17,9 @@ type stall struct {
 	ticks   int
 }
 
-// catalogLags reports whether the catalog is stalled, or more than the window behind.
+// catalogLags reports whether the catalog is loading, stalled, or more than the window behind.
 func (l *Log) catalogLags() bool {
-	return l.window.overrun || l.stall.ticks >= stalledIntervals*l.cfg.HeartbeatTicks
+	return !l.attached || l.window.overrun || l.stall.ticks >= stalledIntervals*l.cfg.HeartbeatTicks
 }
 
 // watchCatalog is called every tick. A leader with a stalled catalog can answer no write, so it transfers leadership.

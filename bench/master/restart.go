@@ -29,7 +29,8 @@ func RunRestart(o Options, volumes int) (took time.Duration, heap uint64, err er
 		c := catalog.New(ix)
 		ix.Persist(c.Summary)
 		bootstrap := &messages.Bootstrap{ClusterId: "c-1", ReplicationFactor: 2, ClusterVersion: upgrade.Newest}
-		if _, err := c.Apply(1, &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: bootstrap}}); err != nil {
+		first := &messages.Command{Kind: &messages.Command_Bootstrap{Bootstrap: bootstrap}}
+		if _, err := c.Apply(1, first); err != nil {
 			return err
 		}
 		for i := 0; i < volumes; {

@@ -62,24 +62,31 @@ func (r *Rest) AtRest(row *messages.VolumeRow) bool {
 
 // With a large backlog, a round plans only for a sample of it. Redis chooses keys for eviction in the same way.
 const (
-	// Candidates is how many volumes of each tier stay due for the next round, and as many of its small ones.
-	Candidates = 128
+	// Candidates is how many volumes of each group stay due for the next round.
+	Candidates = MaxDead
 	// Resumed is how many postponed volumes join them in each round.
 	Resumed = 512
 )
 
-// Surplus returns the intact, sealed volumes that can be postponed: all but the Candidates with the most dead content
-// among those that Plan could choose from movable.
+// group has volumes that compete for the same work. Volumes of one group cannot displace those of another.
+type group struct {
+	tier          uint32
+	pressure      Pressure
+	small, pinned bool
+}
+
+// Surplus returns the intact, sealed volumes that can be postponed. It leaves out the Candidates: the volumes of each
+// group that have the most dead content, and can be compacted now or soon. movable has the rows that Plan gets.
 func (s *Space) Surplus(movable []*messages.VolumeRow) []*messages.VolumeRow {
-	type group struct {
-		tier  uint32
-		small bool
-	}
+	lasting := s.lasting()
+	soon := slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
+		return !Pinned(s.Backups, row) || Pinned(lasting, row)
+	})
 	kept, stays := make(map[group]int), make(map[uint64]bool)
-	for _, row := range slices.SortedStableFunc(slices.Values(movable), deadestFirst) {
-		g := group{row.Tier, row.SealedEnd < s.Settings.GetMergeBelowBytes()}
+	for _, row := range slices.SortedStableFunc(slices.Values(slices.Concat(movable, soon)), deadestFirst) {
+		g := group{row.Tier, s.Pressure(row), row.SealedEnd < s.Settings.GetMergeBelowBytes(), Pinned(s.Backups, row)}
 		if kept[g] < Candidates && row.State == messages.VolumeState_SEALED && !row.AwaitsScan() &&
-			(row.LiveBytes <= 0 || readable(row) && (g.small || s.freeable(row, s.Pressure(row)))) {
+			(row.LiveBytes <= 0 || readable(row)) {
 			kept[g]++
 			stays[row.Id] = true
 		}

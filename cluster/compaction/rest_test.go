@@ -45,3 +45,22 @@ func TestRest_VolumesAtRestChangeNoDecisionAndNoReport(t *testing.T) {
 		assert.False(t, s.Rest.Fits(s))
 	}
 }
+
+func TestSurplus_NeverHasADamagedVolume(t *testing.T) {
+	s := spaceOf(500, 100)
+	s.Rows[0].Members[0].Damaged = true
+	assert.Empty(t, s.Surplus(nil))
+}
+
+func TestSurplus_SparesWhatAShortDiskMayNeedSoon(t *testing.T) {
+	s := spaceOf(990, append(slices.Repeat([]int64{10}, 2*compaction.Candidates), 90, 90)...)
+	roomy, little, pinned := s.Rows[:2*compaction.Candidates], s.Rows[len(s.Rows)-2], s.Rows[len(s.Rows)-1]
+	s.Workers["b"] = spaceOf(100).Workers["a"]
+	for _, row := range roomy {
+		row.Members[0].Node, row.CreatedAt = "b", 9
+	}
+	little.CreatedAt, s.Backups = 9, []*messages.BackupPin{{Id: 5, Snapshot: 6, ExpiresAtMs: 1000}}
+	assert.Equal(t, roomy[compaction.Candidates:], s.Surplus(s.Movable()))
+	s.Backups = dayLongBackup
+	assert.Contains(t, s.Surplus(s.Movable()), pinned)
+}

@@ -101,7 +101,7 @@ func (v *View) Postpone(rows []*messages.VolumeRow) {
 	}
 }
 
-// Resume makes up to n postponed volumes due again. All of them get a turn before any gets another.
+// Resume returns up to n postponed volumes to the due ones. All of them get a turn before any gets another.
 func (v *View) Resume(n int) {
 	for n > 0 && len(v.postponed) > 0 {
 		if len(v.turns) == 0 {

@@ -52,7 +52,8 @@ func (s *site) buckets(query string) (names []string) {
 
 func TestListBuckets_PagesThroughBucketsAndDirectoriesByName(t *testing.T) {
 	s := newSite(t)
-	s.store.list = listOf("/abc/", "/abc-d/", "/abc.e/", "/Upper/", "/file", "/logs/", bucketsDir+"logs", bucketsDir+"abd")
+	s.store.list = listOf("/abc/", "/abc-d/", "/abc.e/", "/Upper/", "/file", "/logs/",
+		bucketsDir+"logs", bucketsDir+"abd")
 	for _, query := range []string{"max-buckets=1", "max-buckets=2", "max-buckets=10000"} {
 		assert.Equal(t, []string{"abc", "abc-d", "abc.e", "abd", "logs"}, s.buckets(query), query)
 	}

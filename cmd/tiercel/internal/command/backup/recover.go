@@ -106,7 +106,7 @@ func recoverCommand() *cli.Command {
 	flags.BoolVar(&worker, "worker", false,
 		"only convert the directories to workers: the cluster runs without their logs, or was recovered elsewhere")
 	flags.BoolVar(&opt.DiscardLog, "discard-log", false,
-		"quarantine a log without checking it: also one that is intact, of a newer program, or not readable by this user")
+		"quarantine a log even if it is intact, is for a newer program, or this user may not read it")
 	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
 	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	return cmd

@@ -1,4 +1,4 @@
-package compaction_test
+package inventory_test
 
 import (
 	"fmt"
@@ -13,28 +13,36 @@ import (
 	"tiercel/messages"
 )
 
+func fullDiskWithBackup() *compaction.Space {
+	disk := &messages.CapacityReport{TotalBytes: 1 << 30, UsedBytes: 1 << 30}
+	return &compaction.Space{
+		Settings: &messages.Settings{CompactDeadShare: 0.3, MergeBelowBytes: 10_000},
+		Workers:  map[string]*messages.WorkerView{"a": {Report: disk}},
+		Backups:  []*messages.BackupPin{{Id: 5, Snapshot: 6, ExpiresAtMs: 86_400_000}},
+	}
+}
+
 // Each round is decided twice: for all rows, and for those that a view has not postponed.
-func TestSurplus_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
+func TestPostpone_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
 	const stuck, movable = 4 * compaction.Resumed, 40
 	for name, change := range map[string]func(*messages.VolumeRow){
-		"pinned":                           func(v *messages.VolumeRow) { v.CreatedAt = 1 },
-		"unverified":                       func(v *messages.VolumeRow) { v.Members[0].Verified = false },
-		"lost in part":                     func(v *messages.VolumeRow) { v.Lost = []*messages.LostRange{{From: 1, To: 2}} },
-		"of a tier without an open volume": func(v *messages.VolumeRow) { v.Tier = 2 },
+		"pinned":       func(v *messages.VolumeRow) { v.CreatedAt = 1 },
+		"unverified":   func(v *messages.VolumeRow) { v.Members[0].Verified = false },
+		"lost in part": func(v *messages.VolumeRow) { v.Lost = []*messages.LostRange{{From: 1, To: 2}} },
+		"no target":    func(v *messages.VolumeRow) { v.Tier = 2 },
 	} {
 		t.Run(name, func(t *testing.T) {
-			all, nodes := spaceOf(990), []string{"a"}
-			all.Backups, all.Settings.MergeBelowBytes = dayLongBackup, 10_000
+			all, nodes := fullDiskWithBackup(), []string{"a"}
 			add := func(change func(*messages.VolumeRow)) {
 				v := &messages.VolumeRow{
-					Id: uint64(len(all.Rows) + 1), Tier: 3, State: sealed, SealedEnd: 100_000, LiveBytes: 50_000,
-					CreatedAt: 9, Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
+					Id: uint64(len(all.Rows) + 1), Tier: 3, State: messages.VolumeState_SEALED,
+					SealedEnd: 100_000, LiveBytes: 50_000, CreatedAt: 9, Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
 				}
 				change(v)
 				all.Rows = append(all.Rows, v)
 			}
 			small := func(v *messages.VolumeRow) { v.SealedEnd, v.LiveBytes = 1_000, 1_000 }
-			add(func(v *messages.VolumeRow) { v.State, v.SealedEnd, v.LiveBytes = open, 0, 0 })
+			add(func(v *messages.VolumeRow) { v.State, v.LiveBytes = messages.VolumeState_OPEN, 100_000 })
 			add(small)
 			for range stuck {
 				add(func(v *messages.VolumeRow) { v.LiveBytes = 1_000; change(v) })
@@ -73,10 +81,4 @@ func TestSurplus_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestSurplus_NeverHasADamagedVolume(t *testing.T) {
-	s := spaceOf(500, 100)
-	s.Rows[0].Members[0].Damaged = true
-	require.Empty(t, s.Surplus(nil))
 }
