@@ -36,7 +36,8 @@ func TestPostpone_VolumesThatCannotBeMovedDelayNoOthers(t *testing.T) {
 			add := func(change func(*messages.VolumeRow)) {
 				v := &messages.VolumeRow{
 					Id: uint64(len(all.Rows) + 1), Tier: 3, State: messages.VolumeState_SEALED,
-					SealedEnd: 100_000, LiveBytes: 50_000, CreatedAt: 9, Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
+					SealedEnd: 100_000, LiveBytes: 50_000, CreatedAt: 9,
+					Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
 				}
 				change(v)
 				all.Rows = append(all.Rows, v)
