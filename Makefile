@@ -46,10 +46,10 @@ RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
 # Last commit of cluster version 4, which counts shared records once for each reference.
 VERSION_4   ?= d6e1d0b6eb164a2f4b1570e2d127e2c2f9a41a52
 # Packages that run on real threads, where the race detector pays.
-# actors/runtime/live is raced through actors/edge: its own tests start two networked
+# actors/runtime/live is raced through internal/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
 # lock at every start.
-RACED    := ./actors/runtime ./actors/runtime/sim ./actors/edge/... ./store/... ./clients/go \
+RACED    := ./actors/runtime ./actors/runtime/sim ./internal/edge/... ./store/... ./clients/go \
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3
 
 .DEFAULT_GOAL := build

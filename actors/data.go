@@ -6,8 +6,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/catalog"
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/snapshot"

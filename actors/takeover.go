@@ -8,9 +8,9 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )

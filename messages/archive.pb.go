@@ -776,7 +776,7 @@ func (x *DescribeArchiveReply) GetStoredBytes() uint64 {
 }
 
 // Describes a part of the log that this node had and the cluster has lost. It is stored with the files that were
-// committed in that part (actors/recovery giveup.go), and shows which files that part removed.
+// committed in that part (internal/recovery giveup.go), and shows which files that part removed.
 type LostPart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`              // log index from which the cluster's log differs
@@ -942,7 +942,7 @@ var File_messages_archive_proto protoreflect.FileDescriptor
 const file_messages_archive_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/archive.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x15messages/actors.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xa3\x01\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xa3\x01\n" +
 	"\x0eJournalSegment\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -1090,8 +1090,9 @@ func file_messages_archive_proto_init() {
 	if File_messages_archive_proto != nil {
 		return
 	}
+	file_messages_catalog_proto_init()
+	file_messages_envelope_proto_init()
 	file_messages_options_proto_init()
-	file_messages_actors_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_space_proto_init()
 	type x struct{}

@@ -464,7 +464,7 @@ var File_messages_jobs_proto protoreflect.FileDescriptor
 const file_messages_jobs_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/jobs.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/actors.proto\x1a\x13messages/rows.proto\"2\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x13messages/rows.proto\"2\n" +
 	"\aRunJobs\x12'\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x13.tiercel.v1.JobWorkR\x04jobs\"\xed\x02\n" +
 	"\aJobWork\x12$\n" +
@@ -550,7 +550,7 @@ func file_messages_jobs_proto_init() {
 	if File_messages_jobs_proto != nil {
 		return
 	}
-	file_messages_actors_proto_init()
+	file_messages_envelope_proto_init()
 	file_messages_rows_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

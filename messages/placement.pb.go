@@ -454,12 +454,329 @@ func (x *ExplainScores) GetChosen() []string {
 	return nil
 }
 
+// Asks the coordinator where a write would be placed, and why.
+type ExplainPlacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Tier          uint32                 `protobuf:"varint,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	From          string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainPlacement) Reset() {
+	*x = ExplainPlacement{}
+	mi := &file_messages_placement_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainPlacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainPlacement) ProtoMessage() {}
+
+func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_placement_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
+func (*ExplainPlacement) Descriptor() ([]byte, []int) {
+	return file_messages_placement_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ExplainPlacement) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ExplainPlacement) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
+func (x *ExplainPlacement) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ExplainPlacement) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+type ExplainPlacementReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"`
+	Copies        uint32                 `protobuf:"varint,4,opt,name=copies,proto3" json:"copies,omitempty"`
+	Workers       []*JudgedWorker        `protobuf:"bytes,5,rep,name=workers,proto3" json:"workers,omitempty"`
+	OpenVolumes   []uint64               `protobuf:"varint,6,rep,packed,name=open_volumes,json=openVolumes,proto3" json:"open_volumes,omitempty"`
+	Chosen        []string               `protobuf:"bytes,7,rep,name=chosen,proto3" json:"chosen,omitempty"`
+	Volumes       []*VolumeRow           `protobuf:"bytes,8,rep,name=volumes,proto3" json:"volumes,omitempty"` // open ones of the tier, which a write goes to now
+	WeightFree    float64                `protobuf:"fixed64,9,opt,name=weight_free,json=weightFree,proto3" json:"weight_free,omitempty"`
+	WeightDisk    float64                `protobuf:"fixed64,10,opt,name=weight_disk,json=weightDisk,proto3" json:"weight_disk,omitempty"`
+	WeightLoad    float64                `protobuf:"fixed64,11,opt,name=weight_load,json=weightLoad,proto3" json:"weight_load,omitempty"`
+	WeightLatency float64                `protobuf:"fixed64,12,opt,name=weight_latency,json=weightLatency,proto3" json:"weight_latency,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExplainPlacementReply) Reset() {
+	*x = ExplainPlacementReply{}
+	mi := &file_messages_placement_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExplainPlacementReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExplainPlacementReply) ProtoMessage() {}
+
+func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_placement_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
+func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
+	return file_messages_placement_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ExplainPlacementReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetCopies() uint32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetWorkers() []*JudgedWorker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetOpenVolumes() []uint64 {
+	if x != nil {
+		return x.OpenVolumes
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetChosen() []string {
+	if x != nil {
+		return x.Chosen
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetVolumes() []*VolumeRow {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *ExplainPlacementReply) GetWeightFree() float64 {
+	if x != nil {
+		return x.WeightFree
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetWeightDisk() float64 {
+	if x != nil {
+		return x.WeightDisk
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetWeightLoad() float64 {
+	if x != nil {
+		return x.WeightLoad
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetWeightLatency() float64 {
+	if x != nil {
+		return x.WeightLatency
+	}
+	return 0
+}
+
+type JudgedWorker struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Free          float64                `protobuf:"fixed64,2,opt,name=free,proto3" json:"free,omitempty"`
+	Disk          float64                `protobuf:"fixed64,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	Load          float64                `protobuf:"fixed64,4,opt,name=load,proto3" json:"load,omitempty"`
+	Latency       float64                `protobuf:"fixed64,5,opt,name=latency,proto3" json:"latency,omitempty"`
+	Score         float64                `protobuf:"fixed64,6,opt,name=score,proto3" json:"score,omitempty"`
+	Refusal       string                 `protobuf:"bytes,7,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	Detail        string                 `protobuf:"bytes,8,opt,name=detail,proto3" json:"detail,omitempty"`
+	Chosen        uint32                 `protobuf:"varint,9,opt,name=chosen,proto3" json:"chosen,omitempty"`
+	Open          uint32                 `protobuf:"varint,10,opt,name=open,proto3" json:"open,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JudgedWorker) Reset() {
+	*x = JudgedWorker{}
+	mi := &file_messages_placement_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JudgedWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JudgedWorker) ProtoMessage() {}
+
+func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_placement_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
+func (*JudgedWorker) Descriptor() ([]byte, []int) {
+	return file_messages_placement_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *JudgedWorker) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *JudgedWorker) GetFree() float64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetDisk() float64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetLoad() float64 {
+	if x != nil {
+		return x.Load
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetLatency() float64 {
+	if x != nil {
+		return x.Latency
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetScore() float64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
+	}
+	return ""
+}
+
+func (x *JudgedWorker) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *JudgedWorker) GetChosen() uint32 {
+	if x != nil {
+		return x.Chosen
+	}
+	return 0
+}
+
+func (x *JudgedWorker) GetOpen() uint32 {
+	if x != nil {
+		return x.Open
+	}
+	return 0
+}
+
 var File_messages_placement_proto protoreflect.FileDescriptor
 
 const file_messages_placement_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/placement.proto\x12\n" +
-	"tiercel.v1\x1a\x15messages/actors.proto\x1a\x13messages/rows.proto\"W\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"W\n" +
 	"\fScoreWorkers\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12-\n" +
 	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xd1\x02\n" +
@@ -501,7 +818,41 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x1c.tiercel.v1.ExplainPlacementR\arequest\x12-\n" +
 	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\x12\x16\n" +
 	"\x06usable\x18\x03 \x03(\x04R\x06usable\x12\x16\n" +
-	"\x06chosen\x18\x04 \x03(\tR\x06chosenB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x06chosen\x18\x04 \x03(\tR\x06chosen\"\xb0\x01\n" +
+	"\x10ExplainPlacement\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from:2\x92\xf4\x18.\b\x02\x12\x15ExplainPlacementReply\x1a\x11explain placement(\x01\"\xc2\x03\n" +
+	"\x15ExplainPlacementReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
+	"\x04tier\x18\x03 \x01(\rR\x04tier\x12\x16\n" +
+	"\x06copies\x18\x04 \x01(\rR\x06copies\x122\n" +
+	"\aworkers\x18\x05 \x03(\v2\x18.tiercel.v1.JudgedWorkerR\aworkers\x12!\n" +
+	"\fopen_volumes\x18\x06 \x03(\x04R\vopenVolumes\x12\x16\n" +
+	"\x06chosen\x18\a \x03(\tR\x06chosen\x12/\n" +
+	"\avolumes\x18\b \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1f\n" +
+	"\vweight_free\x18\t \x01(\x01R\n" +
+	"weightFree\x12\x1f\n" +
+	"\vweight_disk\x18\n" +
+	" \x01(\x01R\n" +
+	"weightDisk\x12\x1f\n" +
+	"\vweight_load\x18\v \x01(\x01R\n" +
+	"weightLoad\x12%\n" +
+	"\x0eweight_latency\x18\f \x01(\x01R\rweightLatency\"\xec\x01\n" +
+	"\fJudgedWorker\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04free\x18\x02 \x01(\x01R\x04free\x12\x12\n" +
+	"\x04disk\x18\x03 \x01(\x01R\x04disk\x12\x12\n" +
+	"\x04load\x18\x04 \x01(\x01R\x04load\x12\x18\n" +
+	"\alatency\x18\x05 \x01(\x01R\alatency\x12\x14\n" +
+	"\x05score\x18\x06 \x01(\x01R\x05score\x12\x18\n" +
+	"\arefusal\x18\a \x01(\tR\arefusal\x12\x16\n" +
+	"\x06detail\x18\b \x01(\tR\x06detail\x12\x16\n" +
+	"\x06chosen\x18\t \x01(\rR\x06chosen\x12\x12\n" +
+	"\x04open\x18\n" +
+	" \x01(\rR\x04openB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_placement_proto_rawDescOnce sync.Once
@@ -515,37 +866,46 @@ func file_messages_placement_proto_rawDescGZIP() []byte {
 	return file_messages_placement_proto_rawDescData
 }
 
-var file_messages_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_messages_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_messages_placement_proto_goTypes = []any{
-	(*ScoreWorkers)(nil),       // 0: tiercel.v1.ScoreWorkers
-	(*ScoreWorkersReply)(nil),  // 1: tiercel.v1.ScoreWorkersReply
-	(*VolumeRound)(nil),        // 2: tiercel.v1.VolumeRound
-	(*WorkerView)(nil),         // 3: tiercel.v1.WorkerView
-	(*SuspectWorker)(nil),      // 4: tiercel.v1.SuspectWorker
-	(*ExplainScores)(nil),      // 5: tiercel.v1.ExplainScores
-	nil,                        // 6: tiercel.v1.ScoreWorkersReply.WorkersEntry
-	nil,                        // 7: tiercel.v1.VolumeRound.ReachedEntry
-	(*ClusterStatusReply)(nil), // 8: tiercel.v1.ClusterStatusReply
-	(*CapacityReport)(nil),     // 9: tiercel.v1.CapacityReport
-	(*Header)(nil),             // 10: tiercel.v1.Header
-	(*ExplainPlacement)(nil),   // 11: tiercel.v1.ExplainPlacement
+	(*ScoreWorkers)(nil),          // 0: tiercel.v1.ScoreWorkers
+	(*ScoreWorkersReply)(nil),     // 1: tiercel.v1.ScoreWorkersReply
+	(*VolumeRound)(nil),           // 2: tiercel.v1.VolumeRound
+	(*WorkerView)(nil),            // 3: tiercel.v1.WorkerView
+	(*SuspectWorker)(nil),         // 4: tiercel.v1.SuspectWorker
+	(*ExplainScores)(nil),         // 5: tiercel.v1.ExplainScores
+	(*ExplainPlacement)(nil),      // 6: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil), // 7: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),          // 8: tiercel.v1.JudgedWorker
+	nil,                           // 9: tiercel.v1.ScoreWorkersReply.WorkersEntry
+	nil,                           // 10: tiercel.v1.VolumeRound.ReachedEntry
+	(*ClusterStatusReply)(nil),    // 11: tiercel.v1.ClusterStatusReply
+	(*CapacityReport)(nil),        // 12: tiercel.v1.CapacityReport
+	(*Header)(nil),                // 13: tiercel.v1.Header
+	(*Error)(nil),                 // 14: tiercel.v1.Error
+	(*VolumeRow)(nil),             // 15: tiercel.v1.VolumeRow
 }
 var file_messages_placement_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.ScoreWorkers.round:type_name -> tiercel.v1.VolumeRound
-	6,  // 1: tiercel.v1.ScoreWorkersReply.workers:type_name -> tiercel.v1.ScoreWorkersReply.WorkersEntry
-	8,  // 2: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
-	7,  // 3: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
-	9,  // 4: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
-	10, // 5: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
-	11, // 6: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
+	9,  // 1: tiercel.v1.ScoreWorkersReply.workers:type_name -> tiercel.v1.ScoreWorkersReply.WorkersEntry
+	11, // 2: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
+	10, // 3: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
+	12, // 4: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
+	13, // 5: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
+	6,  // 6: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
 	2,  // 7: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
-	3,  // 8: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
-	3,  // 9: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	13, // 8: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	13, // 9: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	14, // 10: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	8,  // 11: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	15, // 12: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	3,  // 13: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
+	3,  // 14: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_messages_placement_proto_init() }
@@ -553,15 +913,18 @@ func file_messages_placement_proto_init() {
 	if File_messages_placement_proto != nil {
 		return
 	}
-	file_messages_actors_proto_init()
+	file_messages_catalog_proto_init()
+	file_messages_envelope_proto_init()
+	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_worker_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_placement_proto_rawDesc), len(file_messages_placement_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

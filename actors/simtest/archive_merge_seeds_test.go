@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/archive"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/snapshot"
 )

@@ -9,10 +9,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"

@@ -202,7 +202,7 @@ func (c *client) send(ctx *runtime.Context) {
 	ctx.After(clientTimeout, timeout{request: c.request})
 }
 
-// statDirectly tries every second lookup without the gateway, as actors/edge does. It returns nil if the gateway must
+// statDirectly tries every second lookup without the gateway, as internal/edge does. It returns nil if the gateway must
 // answer.
 func (c *client) statDirectly(entry *host) *messages.StatReply {
 	stat, ok := c.now.req.(*messages.Stat)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

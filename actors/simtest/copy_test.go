@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors"
-	"tiercel/actors/recovery"
 	"tiercel/actors/runtime"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"

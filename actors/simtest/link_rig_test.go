@@ -9,12 +9,12 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/edge"
-	"tiercel/actors/links"
-	"tiercel/actors/recovery"
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
+	"tiercel/internal/links"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

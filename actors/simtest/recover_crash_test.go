@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/actors/recovery"
 	rules "tiercel/cluster/catalog"
+	"tiercel/internal/recovery"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"
 	"tiercel/store/snapshot"

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/license"
+	"tiercel/internal/recovery"
 )
 
 func TestStory_ARecoveryKeepsWhatItFindsWhateverTheLicence(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
+	"tiercel/internal/recovery"
 )
 
 func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T) {

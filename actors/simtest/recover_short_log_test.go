@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
+	"tiercel/internal/recovery"
 )
 
 func TestStory_ASingleNodeWhoseLogLostItsEndRefusesToStartAndIsRecovered(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/edge"
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

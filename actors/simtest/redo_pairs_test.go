@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/edge"
-	"tiercel/actors/recovery"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
-	"tiercel/actors/edge"
-	"tiercel/actors/recovery"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
 

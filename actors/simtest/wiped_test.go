@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors"
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 )
 
 // wipe removes everything below the directories of a stopped host's disk.

@@ -14,7 +14,7 @@ type Tokens interface {
 	Identify(secret string, now time.Time) (*model.Principal, error)
 }
 
-// Links is what httpapi needs for links between clusters. Package actors/links describes the methods.
+// Links is what httpapi needs for links between clusters. Package internal/links describes the methods.
 type Links interface {
 	Plan(ctx context.Context, asked *messages.LinkRow) (*messages.LinkBacklog, error)
 	Add(ctx context.Context, asked *messages.LinkRow) (*messages.LinkStatus, error)

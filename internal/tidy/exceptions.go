@@ -54,11 +54,11 @@ var exceptions = []exception{
 		"lookups read the catalog between two messages, where the simulator's clients make them too",
 	},
 	{
-		"actors/links", []string{"lock"},
+		"internal/links", []string{"lock"},
 		"blocking code above the edge, on goroutines that its Env starts; it holds no lock while it waits",
 	},
 	{
-		"actors/edge", []string{"clock", "lock", "goroutine", "future"},
+		"internal/edge", []string{"clock", "lock", "goroutine", "future"},
 		"the blocking facade through which code that is no actor talks to actors; no actor may import it",
 	},
 }

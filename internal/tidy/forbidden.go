@@ -8,7 +8,10 @@ import (
 
 // confined reports whether a package holds rules or actors: code that the
 // simulation runs and must be able to repeat.
-func confined(dir string) bool { return under(dir, "cluster") || under(dir, "actors") }
+func confined(dir string) bool {
+	return under(dir, "cluster") || under(dir, "actors") ||
+		under(dir, "internal/edge") || under(dir, "internal/links") || under(dir, "internal/recovery")
+}
 
 func (f *file) confined() bool { return !f.test && confined(f.dir) }
 

@@ -19,7 +19,7 @@ type layer struct {
 var (
 	anyModule = []string{"*"}
 	// allActors may be seen only by the composition, its simulation and its facade.
-	allActors = []string{"cluster", "messages", "store", "actors"}
+	allActors = []string{"cluster", "messages", "store", "actors", "internal/recovery"}
 	protoOnly = []string{"google.golang.org/protobuf", "github.com/cespare/xxhash"}
 	frameless = []string{"github.com/asynkron/protoactor-go"}
 	// belowStore lists the imports allowed to every package that writes files.
@@ -56,8 +56,11 @@ var layers = []layer{
 		dir: "actors/runtime", may: []string{"cluster/model", "messages", "store", "actors/runtime", "internal/traces"},
 		outside: anyModule,
 	},
-	{dir: "actors/simtest", may: append([]string{"internal/releases"}, allActors...), outside: anyModule},
-	{dir: "actors/edge", may: append([]string{"internal/credit"}, allActors...), outside: anyModule},
+	{
+		dir: "actors/simtest", outside: anyModule,
+		may: append([]string{"internal/releases", "internal/edge", "internal/links"}, allActors...),
+	},
+	{dir: "internal/edge", may: append([]string{"internal/credit"}, allActors...), outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
 	{
 		dir: "actors/master/*", may: []string{
@@ -66,12 +69,13 @@ var layers = []layer{
 		},
 		tests: []string{"actors/runtime", "actors/master/mastertest", "actors/master/placement"}, outside: anyModule,
 	},
-	{dir: "actors/links", may: []string{"cluster", "messages", "internal/multipart"}, outside: anyModule},
+	{dir: "internal/recovery", may: []string{"cluster", "messages", "store"}, outside: anyModule},
+	{dir: "internal/links", may: []string{"cluster", "messages", "internal/multipart"}, outside: anyModule},
 	{
 		dir: "actors/*", may: []string{"cluster", "messages", "store", "actors/runtime/."},
 		tests: []string{"actors/runtime"}, outside: anyModule,
 	},
-	{dir: "actors", may: allActors, outside: anyModule},
+	{dir: "actors", may: append([]string{"internal/edge"}, allActors...), outside: anyModule},
 	{dir: "httpapi/api"}, // clients of any kind import it
 	{dir: "clients", may: []string{"cluster/model", "httpapi/api", "clients"}},
 	{dir: "httpapi/s3", may: []string{
@@ -88,7 +92,7 @@ var layers = []layer{
 	{
 		dir: "cmd", may: []string{
 			"cluster", "messages", "store", "actors", "httpapi", "clients", "internal/version", "internal/loadgen",
-			"internal/metrics", "internal/traces", "cmd",
+			"internal/metrics", "internal/traces", "internal/edge", "internal/links", "internal/recovery", "cmd",
 		},
 		tests: []string{"internal/procs"}, outside: anyModule,
 	},
@@ -167,8 +171,8 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 		return "nobody imports " + inner + "; it wires or measures, move what is shared below it"
 	case under(inner, "cmd/tiercel/internal/command") && f.dir != "cmd/tiercel":
 		return "only the root command imports " + inner + "; move what is shared to cmd/tiercel/internal/cli"
-	case under(inner, "actors/edge") && under(f.dir, "actors") && !isComposition(f.dir):
-		return "no actor imports actors/edge: it blocks; send a message and handle the reply"
+	case under(inner, "internal/edge") && under(f.dir, "actors") && !isComposition(f.dir):
+		return "no actor imports internal/edge: it blocks; send a message and handle the reply"
 	}
 	allowed := l.may
 	if f.test {
@@ -189,7 +193,7 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 
 // isComposition names the packages that may see every actor.
 func isComposition(dir string) bool {
-	return dir == "actors" || under(dir, "actors/simtest") || under(dir, "actors/edge")
+	return dir == "actors" || under(dir, "actors/simtest")
 }
 
 // externalImportProblem says what is wrong with an import from outside the module. Tests may use any library, but not

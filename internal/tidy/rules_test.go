@@ -82,13 +82,13 @@ func TestRules_CatchWhatTheyForbid(t *testing.T) {
 			sources{"actors/worker/a_test.go": body("tiercel/actors/runtime/sim", "")}, ""},
 		{"an actor's test sees no other actor", sources{"actors/worker/a_test.go": body("tiercel/actors/gateway", "")},
 			"actors/worker/a_test.go:2: imports"},
-		{"an actor never blocks on the edge", sources{"actors/worker/a.go": body("tiercel/actors/edge", "")},
+		{"an actor never blocks on the edge", sources{"actors/worker/a.go": body("tiercel/internal/edge", "")},
 			"actors/worker/a.go:2: imports"},
 		{"the composition sees all actors",
-			sources{"actors/tree.go": body("tiercel/actors/worker tiercel/actors/edge", "")}, ""},
+			sources{"actors/tree.go": body("tiercel/actors/worker tiercel/internal/edge", "")}, ""},
 		{"the simulation sees all actors", sources{"actors/simtest/a.go": body("tiercel/actors/worker", "")}, ""},
-		{"the edge sees all actors", sources{"actors/edge/a.go": body("tiercel/actors/worker", "")}, ""},
-		{"HTTP knows no actors", sources{"httpapi/a.go": body("tiercel/actors/edge", "")}, "httpapi/a.go:2: imports"},
+		{"the edge sees all actors", sources{"internal/edge/a.go": body("tiercel/actors/worker", "")}, ""},
+		{"HTTP knows no actors", sources{"httpapi/a.go": body("tiercel/internal/edge", "")}, "httpapi/a.go:2: imports"},
 		{"HTTP knows no framework", sources{"httpapi/a_test.go": body("github.com/asynkron/protoactor-go/actor", "")},
 			"httpapi/a_test.go:2: imports"},
 		{"nobody imports a command", sources{"httpapi/a.go": body("tiercel/cmd/tiercel", "")},
@@ -248,16 +248,16 @@ func TestCheck_ReportsEverythingAtOnceInOrder(t *testing.T) {
 
 func TestExceptions_RelaxOnlyTheirRulesUnderTheirPath(t *testing.T) {
 	tree, err := parse(sources{
-		"actors/edge/a.go":   body("time", "go f()\ntime.Now()"),
+		"internal/edge/a.go": body("time", "go f()\ntime.Now()"),
 		"actors/worker/a.go": body("", "go f()"),
 	}.with())
 	require.NoError(t, err)
-	table := []exception{{"actors/edge", []string{"goroutine"}, "a reason in a sentence"}}
+	table := []exception{{"internal/edge", []string{"goroutine"}, "a reason in a sentence"}}
 	var got []string
 	for _, v := range check(tree, table) {
 		got = append(got, fmt.Sprintf("%s:%d: %s", v.Path, v.Line, v.Rule))
 	}
-	assert.Equal(t, []string{"actors/edge/a.go:5: clock", "actors/worker/a.go:3: goroutine"}, got)
+	assert.Equal(t, []string{"actors/worker/a.go:3: goroutine", "internal/edge/a.go:5: clock"}, got)
 }
 
 func TestExceptions_ThatNothingUsesOrNobodyExplainedAreViolations(t *testing.T) {

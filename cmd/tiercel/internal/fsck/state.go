@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/internal/recovery"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/kv"

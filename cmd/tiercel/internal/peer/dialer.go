@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"tiercel/actors/links"
 	"tiercel/cluster/model"
+	"tiercel/internal/links"
 	"tiercel/messages"
 )
 

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"tiercel/actors/edge"
-	"tiercel/actors/links"
 	"tiercel/cluster/license"
+	"tiercel/internal/edge"
+	"tiercel/internal/links"
 	"tiercel/messages"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"tiercel/actors/recovery"
+	"tiercel/internal/recovery"
 )
 
 // redoAgain is the pause between two attempts of redo.

@@ -19,12 +19,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/actors"
-	"tiercel/actors/edge"
 	"tiercel/actors/runtime/discovery"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
+	"tiercel/internal/edge"
 	"tiercel/internal/version"
 	"tiercel/messages"
 	"tiercel/store/kv/lsm"

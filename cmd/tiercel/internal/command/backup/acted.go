@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/audit"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi"
+	"tiercel/internal/recovery"
 )
 
 // acted records an offline command in the audit log of a stopped node. The user is not known. A failure to write is

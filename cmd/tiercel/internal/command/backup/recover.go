@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/atomicfile"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/recovery"
 )
 
 const recoverHelp = `Recovers a cluster whose voters are all gone or have lost their log/. With --worker, it

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"tiercel/actors/recovery"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/recovery"
 )
 
 // shownWorkers bounds the workers listed; JSON has all.

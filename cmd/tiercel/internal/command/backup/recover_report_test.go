@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/recovery"
 )
 
 func TestRecoverSteps_SayWhichNodeIsStartedWhen(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"tiercel/actors/recovery"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
+	"tiercel/internal/recovery"
 	"tiercel/store/snapshot"
 	"tiercel/store/vfs"
 )

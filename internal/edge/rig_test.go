@@ -17,11 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
-	"tiercel/actors/edge"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/license"
 	"tiercel/cluster/license/signed"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )

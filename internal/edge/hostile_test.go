@@ -25,9 +25,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors"
-	"tiercel/actors/edge"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )

@@ -22,7 +22,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// Cluster is what Redo needs of the cluster (actors/edge Client).
+// Cluster is what Redo needs of the cluster (internal/edge Client).
 type Cluster interface {
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
