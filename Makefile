@@ -80,12 +80,12 @@ test: format size
 # The architecture test and the checks of generated files are Go tests like the others. They read all of the source, so
 # results are not cached. Planted bugs are only checked to fit the code.
 unit:
-	TIERCEL_SEEDS=20 PLANTED_SHARE=none \
+	PLANTED_SHARE=none \
 		go test -vet=all -count=1 -timeout 20m $$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
 
 # The tests of the simulator, with few seeds.
 stories:
-	TIERCEL_SEEDS=20 go test -count=1 -timeout 60m ./actors/simtest
+	go test -count=1 -timeout 60m ./actors/simtest
 
 some-stories:
 	@echo "simulator: one test in $(STORY_SHARES); make stories runs them all"
@@ -160,22 +160,22 @@ sim-cluster:
 
 # Crashes of single actors, and crashes during merges of the journal.
 sim-actors:
-	TIERCEL_ACTOR_SEEDS=$(ACTOR_SEEDS) TIERCEL_MERGE_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
+	TIERCEL_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'Test(Actor|LinkActor|Merge)Seeds' ./actors/simtest
 
 # Two clusters with a link between them.
 sim-links:
-	TIERCEL_LINK_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
+	TIERCEL_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
 
 # Combinations of the features that hold or free space.
 sim-space:
-	TIERCEL_SPACE_SEEDS=$(SPACE_SEEDS) TIERCEL_SEED=$(SEED) \
+	TIERCEL_SEEDS=$(SPACE_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestSpaceSeeds' ./actors/simtest
 
 # Releases and directory renames, racing with writers, readers and faults.
 sim-releases:
-	TIERCEL_RELEASE_SEEDS=$(RELEASE_SEEDS) TIERCEL_SEED=$(SEED) \
+	TIERCEL_SEEDS=$(RELEASE_SEEDS) TIERCEL_SEED=$(SEED) \
 		go test -count=1 -timeout 120m -run 'TestReleaseSeeds' ./actors/simtest
 
 sim-fresh:

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -47,34 +46,31 @@ func (p *trickling) requireRecoverable(index uint64) {
 
 // TestMergeSeeds interrupts merges of the journal at random moments, while compaction removes the replaced segments.
 func TestMergeSeeds(t *testing.T) {
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_MERGE_SEEDS", 2)
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("replay with: TIERCEL_SEED=%d TIERCEL_MERGE_SEEDS=1 go test ./actors/simtest -run MergeSeeds", seed)
-			p := newTrickling(t, Params{Seed: seed, Nodes: 3 + int(seed%2)})
-			s, random := p.story, p.story.world.Rand()
-			for range 8 {
-				run, master := p.untilMerge(), s.master()
-				s.world.Run(s.duration(0, time.Millisecond<<random.IntN(10))) // up to the deletes of the next round
-				switch other := s.hosts[random.IntN(len(s.hosts))]; random.IntN(4) {
-				case 0:
-					master.node.Fail(messages.ArchivePath)
-				case 1:
-					master.turnOff(true)
-					master.turnOn()
-				case 2:
-					other.turnOff(true)
-					other.turnOn()
-				default:
-					p.requireRecoverable(run[len(run)-1].To)
-				}
-				require.True(t, s.world.RunUntil(s.serving, time.Minute), "%s", s.state())
+	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		p := newTrickling(t, Params{Seed: seed, Nodes: 3 + int(seed%2), StoredIndex: usesStoredIndex(seed)})
+		s, random := p.story, p.story.world.Rand()
+		for range 8 {
+			run, master := p.untilMerge(), s.master()
+			s.world.Run(s.duration(0, time.Millisecond<<random.IntN(10))) // up to the deletes of the next round
+			switch other := s.hosts[random.IntN(len(s.hosts))]; random.IntN(4) {
+			case 0:
+				master.node.Fail(messages.ArchivePath)
+			case 1:
+				master.turnOff(true)
+				master.turnOn()
+			case 2:
+				other.turnOff(true)
+				other.turnOn()
+			default:
+				p.requireRecoverable(run[len(run)-1].To)
 			}
-			p.journaled()
-			s.world.Run(10 * time.Second)
-			require.Empty(t, s.bad)
-			s.loseTheLog(t, true)
-			p.requireRecovered()
-		})
-	}
+			require.True(t, s.world.RunUntil(s.serving, time.Minute), "%s", s.state())
+		}
+		p.journaled()
+		s.world.Run(10 * time.Second)
+		require.Empty(t, s.bad)
+		s.loseTheLog(t, true)
+		p.requireRecovered()
+		return s.fired
+	})
 }

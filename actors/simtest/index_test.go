@@ -13,10 +13,6 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// usesStoredIndex selects about a quarter of the link, space and release seeds for Params.StoredIndex. No other choice
-// of those seeds has the period 13.
-func usesStoredIndex(seed uint64) bool { return seed%13/3 == 2 }
-
 // indexStory is a cluster of three. Its victim has a stored index, takes no more snapshots, and keeps all of its index
 // at the next boot.
 type indexStory struct {
@@ -28,7 +24,6 @@ type indexStory struct {
 
 func newIndexStory(t *testing.T, seed uint64) *indexStory {
 	s := &indexStory{probe: newProbeOf(t, Params{Seed: seed, Nodes: 3, Still: true, StoredIndex: true})}
-	t.Cleanup(s.story.closeIndexes)
 	s.victim = s.story.hosts[seed%2*2]
 	s.victim.tune = func(opt *actors.Options) {
 		loaded := opt.CatalogLoaded

@@ -120,36 +120,29 @@ func playLink(t *testing.T, seed uint64) *twoSites {
 	return w
 }
 
-// It plays TIERCEL_LINK_SEEDS seeds from TIERCEL_SEED. Every fourth is played twice and must give the same trace.
+// Every fourth seed is played twice and must give the same trace.
 func TestLinkSeeds(t *testing.T) {
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_LINK_SEEDS", 6)
-	fired, withReleases := map[string]int{}, 0
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("replay with: make sim-links SEED=%d LINK_SEEDS=1", seed)
-			w := playLink(t, seed)
-			if seed%4 == 2 {
-				require.Equal(t, w.world.TraceHash(), playLink(t, seed).world.TraceHash(),
-					"the same seed gave two traces")
-			}
-			for name, k := range w.a.fired {
-				fired[name] += k
-			}
-			if w.params.releases {
-				withReleases++
-			}
-		})
-	}
-	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
+	withReleases := 0
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		w := playLink(t, seed)
+		if seed%4 == 2 {
+			require.Equal(t, w.world.TraceHash(), playLink(t, seed).world.TraceHash(),
+				"the same seed gave two traces")
+		}
+		if w.params.releases {
+			withReleases++
+		}
+		return w.a.fired
+	})
 	if withReleases > 1 {
-		assert.NotZero(t, fired["read in a"]+fired["read in b"], "no read of a release has completed")
+		assert.NotZero(t, sum.fired["read in a"]+sum.fired["read in b"], "no read of a release has completed")
 	}
-	if n >= 100 {
+	if sum.seeds >= 100 {
 		for _, what := range []string{
 			"conflict", "switched", "promoted", "volume dropped", "answer lost", "call arrives twice",
 			"release published", "overtaken read in a", "overtaken read in b",
 		} {
-			assert.NotZero(t, fired[what], "never seen: %s", what)
+			assert.NotZero(t, sum.fired[what], "never seen: %s", what)
 		}
 	}
 }

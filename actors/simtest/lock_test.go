@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -14,24 +13,18 @@ import (
 
 // It plays space seeds in which all directories have a default retention, and the master's date jumps.
 func TestLockSeeds(t *testing.T) {
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_LOCK_SEEDS", 8)
-	fired := map[string]int{}
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			on := drawCombination(seed)
-			on.upgrade, on.wrongClocks = false, true
-			for i, d := range on.dirs {
-				if d != on.filler {
-					d.versioned, d.keep, d.retain = true, time.Duration(i%2)*time.Second, 8*time.Second
-				}
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		on := drawCombination(seed)
+		on.upgrade, on.wrongClocks = false, true
+		for i, d := range on.dirs {
+			if d != on.filler {
+				d.versioned, d.keep, d.retain = true, time.Duration(i%2)*time.Second, 8*time.Second
 			}
-			for name, k := range playSpace(t, on).a.fired {
-				fired[name] += k
-			}
-		})
-	}
+		}
+		return playSpace(t, on).a.fired
+	})
 	for _, what := range []string{"locked version kept", "delete of a version", "version expired"} {
-		assert.True(t, n < 8 || fired[what] > 0, "never seen: %s", what)
+		assert.True(t, sum.seeds < 8 || sum.fired[what] > 0, "never seen: %s", what)
 	}
 }
 

@@ -28,7 +28,6 @@ func TestStory_ALoneVoterReadsNothingOldWhileItsCatalogReplaysTheLog(t *testing.
 
 func TestStory_ALoneVoterReadsAfterItRebuiltAnIndexThatWasAheadOfItsLog(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 930, Nodes: 2, Still: true, StoredIndex: true})
-	t.Cleanup(p.story.closeIndexes)
 	master, standby := p.story.master(), p.story.standby()
 	p.host = master
 	master.tune = func(opt *actors.Options) { opt.SnapshotEveryBytes = 1 << 30 }

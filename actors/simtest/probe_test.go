@@ -65,6 +65,7 @@ func newProbeWith(t *testing.T, params Params, boot func(*probe)) *probe {
 	}
 	t.Cleanup(sim.DeterministicRand(params.Seed))
 	s := newStory(params)
+	t.Cleanup(s.closeIndexes)
 	p := &probe{t: t, story: s}
 	boot(p)
 	s.keepWatch()

@@ -199,26 +199,17 @@ func (w *releaseSeed) checkAllIsFreed() {
 	w.run(time.Second) // reports the violations of the last check
 }
 
-// It plays TIERCEL_RELEASE_SEEDS seeds from TIERCEL_SEED. Every sixteenth is played twice and must give the same trace.
+// Every sixteenth seed is played twice and must give the same trace.
 func TestReleaseSeeds(t *testing.T) {
-	const usualSeeds = 8
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_RELEASE_SEEDS", usualSeeds)
-	fired := map[string]int{}
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("replay with: make sim-releases SEED=%d RELEASE_SEEDS=1", seed)
-			w := playReleases(t, seed)
-			if seed%16 == 2 {
-				require.Equal(t, w.world.TraceHash(), playReleases(t, seed).world.TraceHash(),
-					"the same seed gave two traces")
-			}
-			for name, k := range w.a.fired {
-				fired[name] += k
-			}
-		})
-	}
-	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
-	if n < 200 && (first != 1 || n < usualSeeds) {
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		w := playReleases(t, seed)
+		if seed%16 == 2 {
+			require.Equal(t, w.world.TraceHash(), playReleases(t, seed).world.TraceHash(),
+				"the same seed gave two traces")
+		}
+		return w.a.fired
+	})
+	if sum.seeds < 200 && !sum.wholeList {
 		return // too few to meet everything for certain
 	}
 	for _, what := range []string{
@@ -227,7 +218,7 @@ func TestReleaseSeeds(t *testing.T) {
 		model.ReasonIfCurrent, model.ReasonReleaseExists, "upgrade", "rejected before the upgrade", "master killed",
 		"outcome unknown", "volume dropped",
 	} {
-		assert.NotZero(t, fired[what], "never seen: %s", what)
+		assert.NotZero(t, sum.fired[what], "never seen: %s", what)
 	}
 }
 

@@ -1,11 +1,9 @@
 package simtest
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -17,39 +15,34 @@ import (
 func storm(seed uint64) Params {
 	return Params{
 		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
-		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2, StoredIndex: seed%7 == 3,
+		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
+		StoredIndex: usesStoredIndex(seed),
 	}
 }
 
-// The number of fresh seeds is TIERCEL_SEEDS (default 200) from TIERCEL_SEED
-// (default 1); each is run twice and must give the same trace.
+// Each seed is played twice and must give the same trace.
 func TestSeeds(t *testing.T) {
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_SEEDS", 200)
-	fired := map[string]int{}
-	for seed := first; seed < first+n; seed++ {
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		a := Run(storm(seed))
-		require.Empty(t, a.Violations, replay(seed))
+		require.Empty(t, a.Violations)
 		b := Run(storm(seed))
-		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces; %s", replay(seed))
-		for name, k := range a.Fired {
-			fired[name] += k
-		}
+		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces")
+		return a.Fired
+	})
+	if sum.seeds >= 200 {
+		assert.NotZero(t, sum.fired["volume dropped"], "compaction never dropped a volume")
+		assert.NotZero(t, sum.fired["refused by a quota"], "no limit was ever met")
+		assert.NotZero(t, sum.fired["refused item of a batch"], "no batch was ever refused in part")
+		assert.NotZero(t, sum.fired["direct lookup"], "all lookups went through the gateway")
+		assert.NotZero(t, sum.fired["burst"], "no client ever sent several writes at a time")
 	}
-	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
-	if n >= 200 {
-		assert.NotZero(t, fired["volume dropped"], "compaction never dropped a volume")
-		assert.NotZero(t, fired["refused by a quota"], "no limit was ever met")
-		assert.NotZero(t, fired["refused item of a batch"], "no batch was ever refused in part")
-		assert.NotZero(t, fired["direct lookup"], "all lookups went through the gateway")
-		assert.NotZero(t, fired["burst"], "no client ever sent several writes at a time")
-	}
-	allFired(t, mustFaults(1), fired, n)
+	allFired(t, mustFaults(1), sum)
 }
 
 // allFired checks that each kind of fault was tried. As many seeds as there are kinds have them all.
-func allFired(t *testing.T, kinds []Fault, fired map[string]int, seeds uint64) {
+func allFired(t *testing.T, kinds []Fault, sum played) {
 	for _, f := range kinds {
-		assert.True(t, fired[f.Name] > 0 || seeds < uint64(len(kinds)), "the fault %q never fired", f.Name)
+		assert.True(t, sum.fired[f.Name] > 0 || sum.seeds < len(kinds), "the fault %q never fired", f.Name)
 	}
 }
 
@@ -72,34 +65,24 @@ func cluster(seed uint64) Params {
 	return Params{
 		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 25,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
-		StoredIndex: seed%7 == 3,
+		StoredIndex: usesStoredIndex(seed),
 	}
 }
 
 func TestClusterSeeds(t *testing.T) {
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_SEEDS", 60)
-	fired := map[string]int{}
-	for seed := first; seed < first+n; seed++ {
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		a := Run(cluster(seed))
-		require.Empty(t, a.Violations, replayCluster(seed))
+		require.Empty(t, a.Violations)
 		b := Run(cluster(seed))
-		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces; %s", replayCluster(seed))
-		for name, k := range a.Fired {
-			fired[name] += k
-		}
+		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces")
+		return a.Fired
+	})
+	if sum.seeds >= 60 {
+		assert.NotZero(t, sum.fired["volume dropped"], "compaction never dropped a volume")
+		assert.NotZero(t, sum.fired["byte flipped"], "no copy was ever damaged")
+		assert.NotZero(t, sum.fired["worker becomes DECOMMISSIONED"], "no worker was ever gone for long")
 	}
-	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
-	if n >= 60 {
-		assert.NotZero(t, fired["volume dropped"], "compaction never dropped a volume")
-		assert.NotZero(t, fired["byte flipped"], "no copy was ever damaged")
-		assert.NotZero(t, fired["worker becomes DECOMMISSIONED"], "no worker was ever gone for long")
-	}
-	allFired(t, faults, fired, n)
-}
-
-func replayCluster(seed uint64) string {
-	return fmt.Sprintf("replay with: TIERCEL_SEED=%d TIERCEL_SEEDS=1 go test ./actors/simtest -run TestClusterSeeds -v",
-		seed)
+	allFired(t, faults, sum)
 }
 
 // replayLog shows what the actors log when TIERCEL_LOG is set.
@@ -116,20 +99,6 @@ func replayTrace() io.Writer {
 		return nil
 	}
 	return os.Stderr
-}
-
-func replay(seed uint64) string {
-	return fmt.Sprintf("replay with: TIERCEL_SEED=%d TIERCEL_SEEDS=1 go test ./actors/simtest -run TestSeeds -v", seed)
-}
-
-func envInt(t *testing.T, name string, otherwise uint64) uint64 {
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	require.NoError(t, err, name)
-	return n
 }
 
 func TestStory_WithoutFaultsEveryOperationIsAnswered(t *testing.T) {

@@ -138,32 +138,23 @@ func (c combination) String() string {
 	return fmt.Sprintf("%+v\n%s", fields(c), strings.Join(dirs, "\n"))
 }
 
-// It plays TIERCEL_SPACE_SEEDS seeds from TIERCEL_SEED. Every sixteenth is played twice and must give the same trace.
+// Every sixteenth seed is played twice and must give the same trace.
 func TestSpaceSeeds(t *testing.T) {
-	const usualSeeds = 40
-	first, n := envInt(t, "TIERCEL_SEED", 1), envInt(t, "TIERCEL_SPACE_SEEDS", usualSeeds)
-	fired := map[string]int{}
-	for seed := first; seed < first+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			t.Logf("replay with: make sim-space SEED=%d SPACE_SEEDS=1", seed)
-			defer func() {
-				if t.Failed() {
-					t.Log(drawCombination(seed))
-				}
-			}()
-			w := playSpace(t, drawCombination(seed))
-			t.Logf("%d events in %v", w.world.Events(), w.now())
-			if seed%16 == 2 {
-				require.Equal(t, w.world.TraceHash(), playSpace(t, drawCombination(seed)).world.TraceHash(),
-					"the same seed gave two traces")
+	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		defer func() {
+			if t.Failed() {
+				t.Log(drawCombination(seed))
 			}
-			for name, k := range w.a.fired {
-				fired[name] += k
-			}
-		})
-	}
-	t.Logf("seeds %d to %d; fired: %v", first, first+n-1, fired)
-	if n < 200 && (first != 1 || n < usualSeeds) {
+		}()
+		w := playSpace(t, drawCombination(seed))
+		t.Logf("%d events in %v", w.world.Events(), w.now())
+		if seed%16 == 2 {
+			require.Equal(t, w.world.TraceHash(), playSpace(t, drawCombination(seed)).world.TraceHash(),
+				"the same seed gave two traces")
+		}
+		return w.a.fired
+	})
+	if sum.seeds < 200 && !sum.wholeList {
 		return // too few to meet everything for certain
 	}
 	features := []string{
@@ -176,6 +167,6 @@ func TestSpaceSeeds(t *testing.T) {
 		features = append(features, fault.name)
 	}
 	for _, what := range features {
-		assert.NotZero(t, fired[what], "never seen: %s", what)
+		assert.NotZero(t, sum.fired[what], "never seen: %s", what)
 	}
 }
