@@ -1,6 +1,8 @@
 package messages
 
 import (
+	"sync"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
@@ -18,22 +20,25 @@ type Answer interface {
 	GetError() *Error
 }
 
-var (
-	operatorRequests = make(map[protoreflect.FullName]*OperatorRequest)
-	operatorReplies  = make(map[protoreflect.FullName]bool)
-)
+type operatorTypes struct {
+	requests map[protoreflect.FullName]*OperatorRequest
+	replies  map[protoreflect.FullName]bool
+}
 
-// The requests of operators are those that carry the option operator_request.
-func init() {
+// operators returns the messages that carry the option operator_request, and their replies. An init function would
+// miss the generated files that are initialized after this one.
+var operators = sync.OnceValue(func() operatorTypes {
+	all := operatorTypes{map[protoreflect.FullName]*OperatorRequest{}, map[protoreflect.FullName]bool{}}
 	protoregistry.GlobalTypes.RangeMessages(func(t protoreflect.MessageType) bool {
 		d := t.Descriptor()
 		if r, _ := proto.GetExtension(d.Options(), E_OperatorRequest).(*OperatorRequest); r != nil {
-			operatorRequests[d.FullName()] = r
-			operatorReplies[r.replyName()] = true
+			all.requests[d.FullName()] = r
+			all.replies[r.replyName()] = true
 		}
 		return true
 	})
-}
+	return all
+})
 
 func (r *OperatorRequest) replyName() protoreflect.FullName {
 	return File_messages_options_proto.Package().Append(protoreflect.Name(r.Reply))
@@ -41,12 +46,12 @@ func (r *OperatorRequest) replyName() protoreflect.FullName {
 
 // OperatorRequestOf returns how an operator's request is carried; nil for every other message.
 func OperatorRequestOf(m proto.Message) *OperatorRequest {
-	return operatorRequests[m.ProtoReflect().Descriptor().FullName()]
+	return operators().requests[m.ProtoReflect().Descriptor().FullName()]
 }
 
 // IsOperatorReply reports whether a message answers operators.
 func IsOperatorReply(m proto.Message) bool {
-	return operatorReplies[m.ProtoReflect().Descriptor().FullName()]
+	return operators().replies[m.ProtoReflect().Descriptor().FullName()]
 }
 
 // Refusal returns the reply to a request with an error in it.

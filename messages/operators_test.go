@@ -10,8 +10,9 @@ import (
 )
 
 func TestOperatorRequests_CanBeCarriedAndRefused(t *testing.T) {
-	assert.Greater(t, len(operatorRequests), 15)
-	for name, r := range operatorRequests {
+	assert.Greater(t, len(operators().requests), 15)
+	assert.NotNil(t, OperatorRequestOf(&ChangeQuota{}), "quotas.pb.go is initialized after operators.go")
+	for name, r := range operators().requests {
 		m, err := protoregistry.GlobalTypes.FindMessageByName(name)
 		require.NoError(t, err)
 		request, headed := m.New().Interface().(Headed)
