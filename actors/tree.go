@@ -49,7 +49,6 @@ type Options struct {
 	Worker             *messages.WorkerRow
 	HeartbeatInterval  time.Duration        // of a worker to the master; the master's is Tick × HeartbeatTicks
 	Join               []string             // rpc addresses to contact for joining
-	Discovers          bool                 // Discovered will be called with more of them
 	RandomPort         bool                 // the system chose the rpc port
 	AppendTimeout      time.Duration        // primary's timeout for a follower
 	BrakeShare         float64              // share of missing workers for the storm brake
@@ -117,12 +116,6 @@ func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	})
 }
 
-// Discovered gives a started node the rpc addresses that discovery found. Call it periodically, because a node that is
-// still starting may miss the message. It is safe to call from any goroutine.
-func Discovered(rt runtime.Host, addresses []string) {
-	rt.System().Root.Send(rt.Local(messages.MemberPath), &messages.DiscoveredPeers{Addresses: addresses})
-}
-
 // MemberAt returns the member actor of the node at an rpc address.
 func MemberAt(rt runtime.Runtime, address string) *actor.PID {
 	return rt.PeerAt(address, messages.MemberPath)
@@ -151,7 +144,7 @@ func (o *Options) masterInterval() time.Duration {
 
 func (t *tree) member() runtime.Actor {
 	return member.New(member.Config{
-		Join: t.opt.Join, Discovers: t.opt.Discovers, Worker: t.opt.Worker,
+		Join: t.opt.Join, Worker: t.opt.Worker,
 		Boot: t.boot, MaxClusterVersion: uint64(t.opt.Knows),
 		HeartbeatInterval: t.opt.HeartbeatInterval, MasterInterval: t.opt.masterInterval(),
 		Identity: t.data.Dir.Identity, UpdateNode: t.data.Dir.UpdateNode,

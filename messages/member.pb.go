@@ -796,52 +796,6 @@ func (x *AskFoundingReply) GetLicense() *LicenseRow {
 	return nil
 }
 
-// Discovery -> member: rpc addresses of nodes that registered under the cluster's name. They are only hints: the nodes
-// may be dead, or of another cluster.
-type DiscoveredPeers struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *DiscoveredPeers) Reset() {
-	*x = DiscoveredPeers{}
-	mi := &file_messages_member_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *DiscoveredPeers) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*DiscoveredPeers) ProtoMessage() {}
-
-func (x *DiscoveredPeers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_member_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use DiscoveredPeers.ProtoReflect.Descriptor instead.
-func (*DiscoveredPeers) Descriptor() ([]byte, []int) {
-	return file_messages_member_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *DiscoveredPeers) GetAddresses() []string {
-	if x != nil {
-		return x.Addresses
-	}
-	return nil
-}
-
 // Member -> node actor: this node may take part; the other actors start.
 type Admitted struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -851,7 +805,7 @@ type Admitted struct {
 
 func (x *Admitted) Reset() {
 	*x = Admitted{}
-	mi := &file_messages_member_proto_msgTypes[9]
+	mi := &file_messages_member_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -863,7 +817,7 @@ func (x *Admitted) String() string {
 func (*Admitted) ProtoMessage() {}
 
 func (x *Admitted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_member_proto_msgTypes[9]
+	mi := &file_messages_member_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -876,7 +830,7 @@ func (x *Admitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admitted.ProtoReflect.Descriptor instead.
 func (*Admitted) Descriptor() ([]byte, []int) {
-	return file_messages_member_proto_rawDescGZIP(), []int{9}
+	return file_messages_member_proto_rawDescGZIP(), []int{8}
 }
 
 var File_messages_member_proto protoreflect.FileDescriptor
@@ -966,9 +920,7 @@ const file_messages_member_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x05 \x01(\tR\tclusterId\x12\x12\n" +
 	"\x04join\x18\x06 \x03(\tR\x04join\x120\n" +
-	"\alicense\x18\a \x01(\v2\x16.tiercel.v1.LicenseRowR\alicense\"/\n" +
-	"\x0fDiscoveredPeers\x12\x1c\n" +
-	"\taddresses\x18\x01 \x03(\tR\taddresses\"\n" +
+	"\alicense\x18\a \x01(\v2\x16.tiercel.v1.LicenseRowR\alicense\"\n" +
 	"\n" +
 	"\bAdmittedB\x12Z\x10tiercel/messagesb\x06proto3"
 
@@ -984,7 +936,7 @@ func file_messages_member_proto_rawDescGZIP() []byte {
 	return file_messages_member_proto_rawDescData
 }
 
-var file_messages_member_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_messages_member_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_messages_member_proto_goTypes = []any{
 	(*MasterReady)(nil),      // 0: tiercel.v1.MasterReady
 	(*Peer)(nil),             // 1: tiercel.v1.Peer
@@ -994,31 +946,30 @@ var file_messages_member_proto_goTypes = []any{
 	(*IAmHere)(nil),          // 5: tiercel.v1.IAmHere
 	(*AskFounding)(nil),      // 6: tiercel.v1.AskFounding
 	(*AskFoundingReply)(nil), // 7: tiercel.v1.AskFoundingReply
-	(*DiscoveredPeers)(nil),  // 8: tiercel.v1.DiscoveredPeers
-	(*Admitted)(nil),         // 9: tiercel.v1.Admitted
-	(*ClusterRow)(nil),       // 10: tiercel.v1.ClusterRow
-	(*CapacityReport)(nil),   // 11: tiercel.v1.CapacityReport
-	(*SpaceReport)(nil),      // 12: tiercel.v1.SpaceReport
-	(*Header)(nil),           // 13: tiercel.v1.Header
-	(*WorkerRow)(nil),        // 14: tiercel.v1.WorkerRow
-	(*Error)(nil),            // 15: tiercel.v1.Error
-	(*LicenseRow)(nil),       // 16: tiercel.v1.LicenseRow
+	(*Admitted)(nil),         // 8: tiercel.v1.Admitted
+	(*ClusterRow)(nil),       // 9: tiercel.v1.ClusterRow
+	(*CapacityReport)(nil),   // 10: tiercel.v1.CapacityReport
+	(*SpaceReport)(nil),      // 11: tiercel.v1.SpaceReport
+	(*Header)(nil),           // 12: tiercel.v1.Header
+	(*WorkerRow)(nil),        // 13: tiercel.v1.WorkerRow
+	(*Error)(nil),            // 14: tiercel.v1.Error
+	(*LicenseRow)(nil),       // 15: tiercel.v1.LicenseRow
 }
 var file_messages_member_proto_depIdxs = []int32{
-	10, // 0: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
-	11, // 1: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
+	9,  // 0: tiercel.v1.MasterReady.cluster:type_name -> tiercel.v1.ClusterRow
+	10, // 1: tiercel.v1.MasterReady.capacity:type_name -> tiercel.v1.CapacityReport
 	1,  // 2: tiercel.v1.MasterReady.peers:type_name -> tiercel.v1.Peer
-	12, // 3: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
-	13, // 4: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
-	14, // 5: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
-	13, // 6: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
-	15, // 7: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
+	11, // 3: tiercel.v1.MasterReady.space:type_name -> tiercel.v1.SpaceReport
+	12, // 4: tiercel.v1.Greet.header:type_name -> tiercel.v1.Header
+	13, // 5: tiercel.v1.Greet.worker:type_name -> tiercel.v1.WorkerRow
+	12, // 6: tiercel.v1.GreetReply.header:type_name -> tiercel.v1.Header
+	14, // 7: tiercel.v1.GreetReply.error:type_name -> tiercel.v1.Error
 	1,  // 8: tiercel.v1.GreetReply.peers:type_name -> tiercel.v1.Peer
-	13, // 9: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
-	13, // 10: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
-	13, // 11: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
-	13, // 12: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
-	16, // 13: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
+	12, // 9: tiercel.v1.AreYouThere.header:type_name -> tiercel.v1.Header
+	12, // 10: tiercel.v1.IAmHere.header:type_name -> tiercel.v1.Header
+	12, // 11: tiercel.v1.AskFounding.header:type_name -> tiercel.v1.Header
+	12, // 12: tiercel.v1.AskFoundingReply.header:type_name -> tiercel.v1.Header
+	15, // 13: tiercel.v1.AskFoundingReply.license:type_name -> tiercel.v1.LicenseRow
 	14, // [14:14] is the sub-list for method output_type
 	14, // [14:14] is the sub-list for method input_type
 	14, // [14:14] is the sub-list for extension type_name
@@ -1041,7 +992,7 @@ func file_messages_member_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_member_proto_rawDesc), len(file_messages_member_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,7 +39,7 @@ func (m *Member) onStarted(ctx *runtime.Context) {
 	case id.RefusedAddress != "" && id.RefusedAddress == own:
 		ctx.Runtime().Halt(foundedByMistake("another cluster expected one of its nodes at this address, " + own))
 		return
-	case id.ClusterID == "" && len(m.greeted) == 0 && len(m.cfg.Join) == 0 && !m.cfg.Discovers:
+	case id.ClusterID == "" && len(m.greeted) == 0 && len(m.cfg.Join) == 0:
 		ctx.Runtime().Halt(model.Errorf(model.CodeInvalidArgument, "join",
 			"this node must join a cluster and knows no node of it; name one with --join"))
 		return
@@ -72,9 +72,20 @@ func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.Wo
 	}
 }
 
+// greetAt greets the node at an address. A DNS name in --join may stand for several nodes.
+func (m *Member) greetAt(ctx *runtime.Context, address string) {
+	addresses := []string{address}
+	if slices.Contains(m.cfg.Join, address) {
+		addresses = ctx.Runtime().Resolve(address)
+	}
+	for _, at := range addresses {
+		ctx.Request(ctx.Runtime().PeerAt(at, messages.MemberPath), m.greet(ctx))
+	}
+}
+
 func (m *Member) greetAll(ctx *runtime.Context) {
-	for _, address := range slices.Concat(m.greeted, m.hints) {
-		ctx.Request(ctx.Runtime().PeerAt(address, messages.MemberPath), m.greet(ctx))
+	for _, address := range m.greeted {
+		m.greetAt(ctx, address)
 	}
 	if m.phase == joining && m.master.GetAddress() != "" {
 		ctx.Request(ctx.Runtime().PeerAt(m.master.Address, messages.MembershipPath), m.greet(ctx))

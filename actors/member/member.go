@@ -14,10 +14,9 @@ import (
 
 // Config is what actors/tree.go gives the actor.
 type Config struct {
-	Join      []string
-	Discovers bool                // discovery is on: more addresses come as DiscoveredPeers
-	Worker    *messages.WorkerRow // the fixed part of this worker's row
-	Boot      uint64              // random per process
+	Join   []string
+	Worker *messages.WorkerRow // the fixed part of this worker's row
+	Boot   uint64              // random per process
 	// MaxClusterVersion is the newest cluster version that this program supports.
 	MaxClusterVersion uint64
 	HeartbeatInterval time.Duration
@@ -60,7 +59,6 @@ type Member struct {
 	phase         phase
 	began         time.Time
 	greeted       []string // addresses that were greeted: named by the operator, or remembered
-	hints         []string // addresses that discovery found
 	answered      map[string]bool
 	first         time.Time // of the first answer
 	admission     admission
@@ -152,8 +150,6 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onMasterReady(ctx, msg)
 	case *messages.HeartbeatAck:
 		m.onHeartbeatAck(ctx, msg)
-	case *messages.DiscoveredPeers:
-		m.onDiscovered(ctx, msg)
 	case *messages.CapacityReport:
 		m.capacity = msg
 	case *adopted:

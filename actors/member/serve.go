@@ -86,7 +86,7 @@ func (m *Member) reportTerm(ctx *runtime.Context, epoch model.Epoch) {
 const greetsPerTick = 3
 
 // greetSilent greets, in turn, the addresses at which no node of this cluster was heard lately: those of --join first,
-// then remembered and discovered ones. An earlier greeting or its reply may have been lost, nodes may have moved, and a
+// then remembered ones. An earlier greeting or its reply may have been lost, nodes may have moved, and a
 // name in --join may have another address now.
 func (m *Member) greetSilent(ctx *runtime.Context) {
 	lately := make(map[string]bool)
@@ -101,33 +101,14 @@ func (m *Member) greetSilent(ctx *runtime.Context) {
 			return address == own || lately[address]
 		})
 	}
-	join, others := unheard(m.cfg.Join), unheard(slices.Concat(m.greeted, m.hints))
+	join, others := unheard(m.cfg.Join), unheard(m.greeted)
 	for i := range min(greetsPerTick, len(join)) {
-		address := join[(m.greetRounds*greetsPerTick+i)%len(join)]
-		ctx.Request(ctx.Runtime().PeerAt(address, messages.MemberPath), m.greet(ctx))
+		m.greetAt(ctx, join[(m.greetRounds*greetsPerTick+i)%len(join)])
 	}
 	if len(others) > 0 {
-		ctx.Request(ctx.Runtime().PeerAt(others[m.greetRounds%len(others)], messages.MemberPath), m.greet(ctx))
+		m.greetAt(ctx, others[m.greetRounds%len(others)])
 	}
 	m.greetRounds++
-}
-
-// maxHints limits the addresses kept from discovery; a few are enough to find the others.
-const maxHints = 64
-
-// onDiscovered stores the addresses that discovery found. It greets them only while there is no master, since all other
-// known addresses may be out of date then.
-func (m *Member) onDiscovered(ctx *runtime.Context, d *messages.DiscoveredPeers) {
-	own := ctx.Runtime().Address()
-	m.hints = m.hints[:0]
-	for _, address := range d.Addresses {
-		if address != own && len(m.hints) < maxHints {
-			m.hints = append(m.hints, address)
-		}
-	}
-	if m.phase != serving || m.masterSilent(ctx) {
-		m.greetAll(ctx)
-	}
 }
 
 // The heartbeat intervals that a master may ask for.

@@ -46,11 +46,11 @@ func (m *Member) waitsFor(own string) string {
 	if len(m.answered) > 0 {
 		return "this node waits for a cluster, and so do all nodes that have answered; " + runInit
 	}
-	if len(m.greeted) == 0 && !m.cfg.Discovers {
+	if len(m.greeted) == 0 {
 		return "this node waits for a cluster, and --join names no other node; " + runInit
 	}
 	reason := fmt.Sprintf("this node waits for a cluster, and no node answers. "+
-		"Check that nodes run at %v, and that they can connect to %s", slices.Concat(m.greeted, m.hints), own)
+		"Check that nodes run at %v, and that they can connect to %s", m.greeted, own)
 	if slices.Contains(m.cfg.Join, own) {
 		reason += "; " + runInit
 	}

@@ -65,6 +65,9 @@ type Runtime interface {
 	// PeerAt returns the PID of an actor on the node at address, whichever node that is. A node uses it to join, or to
 	// find peers that have moved.
 	PeerAt(address, path string) *actor.PID
+	// Resolve returns an address for PeerAt for each other node behind a DNS name, or else the address itself. It never
+	// blocks: it returns the previous result and starts another lookup.
+	Resolve(address string) []string
 	// Halt ends the node when it cannot continue safely (a failed fsync of the log, for instance). Live: logs the
 	// reason and ends the process with status 1. Simulated: the node crashes.
 	Halt(reason error)

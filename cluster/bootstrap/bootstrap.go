@@ -34,7 +34,7 @@ func Decide(own string, addresses []string, replies []*messages.AskFoundingReply
 	}
 	if len(addresses) == 0 {
 		return Decision{}, model.Errorf(model.CodeConflict, op,
-			"this node has no --join; with --discovery, start one node with --bootstrap instead")
+			"this node has no --join; give all nodes the same list, themselves included")
 	}
 	var silent []string
 	for i, r := range replies {

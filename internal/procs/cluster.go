@@ -29,8 +29,6 @@ type Options struct {
 	// License is the level of the development licence of the new cluster;
 	// empty: enterprise. With "none" it has no licence.
 	License string
-	// FirstNodeFlags holds extra flags for the first node, which bootstraps the cluster.
-	FirstNodeFlags []string
 	// Unjoined leaves out --join: the nodes find each other through flags in Args.
 	Unjoined bool
 	// IP is the address on which all listen; empty: 127.0.0.1.

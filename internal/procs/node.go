@@ -105,7 +105,6 @@ func (n *Node) args() []string {
 	}
 	if n.number == 1 {
 		args = append(args, n.cluster.licenseArgs()...)
-		args = append(args, n.cluster.opt.FirstNodeFlags...)
 	}
 	args = append(args, n.cluster.opt.Args...)
 	if n.cluster.opt.ArgsOf != nil {

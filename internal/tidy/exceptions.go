@@ -21,10 +21,6 @@ var exceptions = []exception{
 		"the production runtime: it gives actors the real clock, threads, disk and network",
 	},
 	{
-		"actors/runtime/discovery", []string{"clock", "random", "lock", "network", "goroutine"},
-		"it talks to etcd and Consul by their own clients, and tells actors what it found in a message",
-	},
-	{
 		"actors/runtime/spans", []string{"clock", "lock"},
 		"it measures the messages of all actors of a live node, and never runs in a simulation",
 	},

@@ -19,7 +19,7 @@ import (
 
 // dialOptions returns the options of protoactor's connections to peers.
 func (n *Node) dialOptions() []grpc.DialOption {
-	return append(n.plainDialOptions(), grpc.WithStreamInterceptor(n.dial))
+	return append(n.plainDialOptions(), grpc.WithStreamInterceptor(n.dial), grpc.WithResolvers(pinned{}))
 }
 
 // plainDialOptions returns the dial options without the interceptor that protoactor needs.

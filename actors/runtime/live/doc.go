@@ -2,7 +2,7 @@
 //
 // It owns the node's actor system (node.go, stop.go) and the interface for requests from code outside actors (edge.go).
 // It also hardens protoactor remote: outgoing messages (outbound.go, links.go), filtering of incoming ones
-// (inbound.go), connections (dial.go) and remote watches (watch.go).
+// (inbound.go), connections (dial.go), DNS names (names.go) and remote watches (watch.go).
 //
 // Invariants:
 //   - One type of message is on the wire: an Envelope. Besides it only Watch and

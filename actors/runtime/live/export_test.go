@@ -1,6 +1,9 @@
 package live
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Kill takes the node off the network immediately, as if its process had exited.
 func (n *Node) Kill() { n.stopRemote() }
@@ -21,3 +24,6 @@ func (n *Node) BulkUp(address string) bool { return n.bulkLane(address).up.Load(
 
 // NewMailbox is the mailbox of every actor.
 var NewMailbox = newMailbox
+
+// SetLookupHost replaces DNS.
+func (n *Node) SetLookupHost(f func(context.Context, string) ([]string, error)) { n.lookupHost = f }

@@ -1,8 +1,10 @@
 package live
 
 import (
+	"context"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"os"
 	goruntime "runtime"
 	"sync"
@@ -38,6 +40,8 @@ type Node struct {
 	remote     *remote.Remote // nil: no network
 	links      sync.Map       // address to *link
 	queueLimit int64          // bytes that may wait for one peer
+	names      sync.Map       // host:port to *dnsName
+	lookupHost func(ctx context.Context, host string) ([]string, error)
 	watches    watches
 	bulks      bulks
 	silent     atomic.Bool // nothing is sent any more
@@ -61,6 +65,7 @@ func New(config Config) (*Node, error) {
 		log:        config.Log.With(slog.String("node", string(config.Node))),
 		offloads:   newOffloads(),
 		queueLimit: maxQueuedBytes,
+		lookupHost: net.DefaultResolver.LookupHost,
 	}
 	n.meters = runtime.NewMeters(config.Metrics, &n.term)
 	if config.Tracer != nil {

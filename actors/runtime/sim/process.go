@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -86,6 +87,9 @@ func (p *process) Peer(node model.NodeID, path string) *actor.PID {
 
 // Address implements runtime.Runtime.
 func (p *process) Address() string { return p.system.Address() }
+
+// Resolve implements runtime.Runtime. A simulated name is a list of addresses joined by "+".
+func (p *process) Resolve(address string) []string { return strings.Split(address, "+") }
 
 // Halt implements runtime.Runtime: the node crashes, and the caller is aborted.
 func (p *process) Halt(reason error) {

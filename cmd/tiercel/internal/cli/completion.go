@@ -33,7 +33,7 @@ func completeValues(root *Command) {
 	}
 	words := map[string][]string{
 		"output": {"table", "json"}, "tier": {"1", "2", "3"}, "disk-type": {"auto", "nvme", "ssd", "hdd"},
-		"discovery": {"static", "etcd", "consul"}, "log-level": {"debug", "info", "warn", "error"},
+		"log-level":  {"debug", "info", "warn", "error"},
 		"log-format": {"text", "json"},
 		"kind":       WordsOf(messages.JobKind_name),
 		"outcome": {"done", "unauthenticated", "permission_denied", "not_found", "license_denied",

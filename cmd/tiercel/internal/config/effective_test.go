@@ -59,7 +59,6 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 	flags := map[string]string{
 		"data-dir": "/d", "http": "127.0.0.1:1", "rpc": "127.0.0.1:2", "advertise": "a:3", "join": "b:4",
 		"capacity": "1GiB", "index-cache": "1GiB", "failover": "false",
-		"discovery": "etcd", "discovery-address": "e:5", "discovery-name": "n", "bootstrap": "true",
 		"disk-type":      "ssd",
 		"shutdown-delay": "1s",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1",
@@ -140,20 +139,4 @@ func TestUnknownVariables_AreThoseThatAreNearlyAVerbs(t *testing.T) {
 	err := UnknownVariables([]string{"TIERCEL_SEVER=x", "TIERCEL_server=y"})
 	assert.ErrorContains(t, err, "unknown variable TIERCEL_SEVER; did you mean TIERCEL_SERVER?")
 	assert.ErrorContains(t, err, "TIERCEL_server; did you mean TIERCEL_SERVER?")
-}
-
-func TestLoad_AcceptsTheFormerNameOfASetting(t *testing.T) {
-	for name, c := range map[string]struct{ args, environ []string }{
-		"flag":        {args: []string{"--found"}},
-		"environment": {environ: []string{"TIERCEL_FOUND=true"}},
-		"file":        {args: []string{"--config", fileWith(t, "found: true\n")}},
-	} {
-		flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
-		AddFlags(flags)
-		require.NoError(t, flags.Parse(append(c.args, "--discovery", "etcd")), name)
-		s, err := Load(flags, c.environ)
-		require.NoError(t, err, name)
-		assert.True(t, s.Discovery.Bootstrap, name)
-		assert.NotContains(t, flags.FlagUsages(), "--found")
-	}
 }

@@ -46,16 +46,29 @@ func (p Problems) Error() string {
 	return b.String()
 }
 
-// renamed maps the former names of settings, which are still accepted as hidden aliases, to their current names.
-var renamed = map[string]string{"found": "bootstrap"}
+// discoverySettings configured discovery through etcd and Consul. They are recognized only to name the replacement.
+var discoverySettings = []string{"discovery", "discovery-address", "discovery-name", "bootstrap"}
 
-func currentName(key string) string { return cmp.Or(renamed[key], key) }
+// rejectDiscovery returns an error for each of discoverySettings that is set.
+func rejectDiscovery(layers []layer) (problems Problems) {
+	for _, name := range discoverySettings {
+		for _, l := range layers {
+			if l.values.Exists(name) {
+				problems = append(problems, fmt.Errorf("%s (%s): discovery was removed; use DNS names in --join, "+
+					"such as --join tiercel.example.com:8892. A name may stand for several nodes", name, l.source(name)))
+			}
+		}
+	}
+	return problems
+}
 
 // AddFlags adds one flag for each setting, and --config.
 func AddFlags(flags *pflag.FlagSet) {
-	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		return pflag.NormalizedName(currentName(name))
-	})
+	for _, name := range discoverySettings {
+		flags.String(name, "", "removed; use DNS names in --join")
+		flags.Lookup(name).Hidden = true
+	}
+	flags.Lookup("bootstrap").NoOptDefVal = "true"
 	for _, s := range settings {
 		if s.boolean {
 			flags.Bool(s.name, s.value == "true", s.usage)
@@ -81,7 +94,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Server, error) {
 	problems = append(problems, parseAll(&s, layers)...)
 	problems = append(problems, checkAddresses(&s)...)
 	problems = append(problems, checkAccess(&s)...)
-	problems = append(problems, checkDiscovery(&s)...)
+	problems = append(problems, rejectDiscovery(layers)...)
 	if len(problems) > 0 {
 		return s, problems
 	}
@@ -138,15 +151,15 @@ func EnvName(key string) string {
 
 func loadEnviron(environ []string) (layer, Problems) {
 	l := layer{koanf.New("."), EnvName}
-	known := append(names(), configFlag)
+	known := slices.Concat(names(), discoverySettings, []string{configFlag})
 	var problems Problems
 	provider := env.Provider(".", env.Opt{
 		Prefix:      EnvPrefix,
 		EnvironFunc: func() []string { return environ },
 		TransformFunc: func(name, value string) (string, any) {
 			key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, EnvPrefix)), "_", "-")
-			if slices.Contains(known, currentName(key)) && name == EnvName(key) {
-				return currentName(key), value
+			if slices.Contains(known, key) && name == EnvName(key) {
+				return key, value
 			}
 			if !clientVariables[key] && !isServiceLink(name, value) {
 				problems = append(problems, fmt.Errorf("environment: unknown variable %s%s", name,
@@ -206,13 +219,13 @@ func loadFile(path string) (layer, Problems) {
 	for _, key := range slices.Sorted(maps.Keys(content)) {
 		text, ok := scalar(content[key])
 		switch {
-		case !slices.Contains(names(), currentName(key)):
+		case !slices.Contains(names(), key) && !slices.Contains(discoverySettings, key):
 			problems = append(problems, fmt.Errorf("%s: unknown key %q%s", path, key, suggest(key, names(), nil)))
 		case !ok:
 			problems = append(problems,
 				fmt.Errorf("%s (%s): must be one plain value; separate items with commas, \"\" is none", key, path))
 		default:
-			if err := l.values.Set(currentName(key), text); err != nil {
+			if err := l.values.Set(key, text); err != nil {
 				problems = append(problems, fmt.Errorf("%s (%s): %w", key, path, err))
 			}
 		}

@@ -32,7 +32,7 @@ func TestLoad_DefaultsAreThoseOfTheContract(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, Server{
 		DataDir: "./tiercel-data", HTTP: "127.0.0.1:8880", S3: "127.0.0.1:8890", RPC: "127.0.0.1:8892",
-		DiskType: "auto", Discovery: Discovery{Kind: "static", Name: "tiercel"},
+		DiskType:          "auto",
 		HeartbeatInterval: 30 * time.Second, JournalInterval: 2 * time.Second, StallTimeout: 10 * time.Minute,
 		MasterHeartbeatInterval: 500 * time.Millisecond, Failover: true,
 		LogLevel: slog.LevelInfo, LogFormat: "text", Access: Access{TLSClients: "none"}, Traces: Traces{Share: 0.01},
@@ -156,9 +156,19 @@ func TestLoad_IgnoresWhatTheVerbsAndKubernetesSet(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestLoad_TheRemovedKubernetesDiscoveryNamesItsReplacement(t *testing.T) {
-	_, err := load(t, "", nil, "--discovery", "kubernetes")
-	require.ErrorContains(t, err, "DNS names in --join")
+func TestLoad_TheRemovedDiscoveryNamesItsReplacement(t *testing.T) {
+	for _, c := range []struct {
+		file          string
+		environ, args []string
+	}{
+		{args: []string{"--discovery", "etcd"}},
+		{args: []string{"--bootstrap"}},
+		{environ: []string{"TIERCEL_DISCOVERY_ADDRESS=etcd:2379"}},
+		{file: "discovery-name: ml\n"},
+	} {
+		_, err := load(t, c.file, c.environ, c.args...)
+		require.ErrorContains(t, err, "DNS names in --join", "%v", c)
+	}
 }
 
 // Labels decide failure domains: the file and the flag must mean the same.

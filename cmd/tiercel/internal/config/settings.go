@@ -21,14 +21,13 @@ type Server struct {
 	RPC        string   // host:port; port 0 picks a free one
 	Advertise  string   // host:port for other nodes; empty: RPC as bound
 	Join       []string // rpc addresses of nodes of the cluster to join; none: found one
-	Discovery  Discovery
-	DiskType   string // auto, nvme, ssd, hdd
-	DC         string // label; may be empty
-	Rack       string // label; may be empty
-	Host       string // label; empty: the machine's id
-	Name       string // empty: Host, or else the host name
-	Capacity   int64  // bytes the node may use; 0: auto, what the file system has
-	IndexCache int64  // bytes; 0: by the size of the memory
+	DiskType   string   // auto, nvme, ssd, hdd
+	DC         string   // label; may be empty
+	Rack       string   // label; may be empty
+	Host       string   // label; empty: the machine's id
+	Name       string   // empty: Host, or else the host name
+	Capacity   int64    // bytes the node may use; 0: auto, what the file system has
+	IndexCache int64    // bytes; 0: by the size of the memory
 
 	HeartbeatInterval       time.Duration
 	MasterHeartbeatInterval time.Duration
@@ -55,14 +54,6 @@ type Access struct {
 	TLSKey      string
 	TLSCA       string // authorities of the other nodes' certificates
 	TLSClients  string // none, or require: HTTP clients also need a certificate of TLSCA
-}
-
-// Discovery configures how this node finds the addresses of other nodes, in addition to Join.
-type Discovery struct {
-	Kind      string   // static: by Join alone; etcd, consul
-	Address   []string // of the service; none: its default
-	Name      string   // the nodes of one cluster register under it
-	Bootstrap bool     // bootstrap a cluster if no node is registered yet
 }
 
 // Limits of the intervals (docs/design.md "Worker health", "Master election").
@@ -106,20 +97,9 @@ var settings = []setting{
 		parse: func(s *Server, v string) error { return parseAdvertise(&s.Advertise, v) }},
 	{name: "join",
 		usage: "`HOST:PORT,…` rpc addresses of nodes of the cluster to join; " +
-			"used only as hints after the first join. " +
+			"a DNS name may stand for several. They are only hints after the first join. " +
 			"New nodes that all have the same list wait for 'tiercel init'",
 		parse: func(s *Server, v string) error { return parseJoin(&s.Join, v) }},
-	{name: "discovery", value: "static",
-		usage: "`HOW` nodes find each other: static (by --join), etcd or consul",
-		parse: func(s *Server, v string) error { return parseDiscovery(&s.Discovery.Kind, v) }},
-	{name: "discovery-address",
-		usage: "`HOST:PORT,…` or URLs of etcd, or of the Consul agent (default: on this machine, its usual port)",
-		parse: func(s *Server, v string) error { return parseServices(&s.Discovery.Address, v) }},
-	{name: "discovery-name", value: "tiercel", usage: "`NAME` under which the nodes of one cluster register",
-		parse: func(s *Server, v string) error { return parseName(&s.Discovery.Name, v) }},
-	{name: "bootstrap", value: "false", boolean: true,
-		usage: "with discovery: create a new cluster if no node is registered; set it on exactly one node",
-		parse: func(s *Server, v string) error { return parseBool(&s.Discovery.Bootstrap, v) }},
 	{name: "failover", value: "true", boolean: true,
 		usage: "let three or five nodes vote, so that a failed master is replaced; applies only to a new cluster",
 		parse: func(s *Server, v string) error { return parseBool(&s.Failover, v) }},

@@ -6,58 +6,23 @@ import (
 	"path/filepath"
 	"time"
 
-	"tiercel/actors/runtime/discovery"
 	"tiercel/cluster/model"
 	"tiercel/store/datadir"
 	"tiercel/store/vfs"
 )
 
-// lookupTimeout bounds the search for an existing cluster before one is created.
-const lookupTimeout = 30 * time.Second
-
-// joins decides whether a new data directory is for a node that joins a cluster. With
-// discovery a node creates one only if --bootstrap is set and no node is registered: if
-// that cannot be found out, it does not start, because a second cluster under the same
-// name would take writes that the first never sees.
-func (s *serving) joins(ctx context.Context, fs vfs.FS) (bool, error) {
-	named := len(s.cfg.Join) > 0
+// checkJoin returns an error if the --join of a new node names a port for clients.
+func (s *serving) checkJoin(ctx context.Context, fs vfs.FS) error {
 	if fresh, err := datadir.IsNew(fs); err == nil && fresh {
 		for _, address := range s.cfg.Join {
 			if forClients(ctx, address) {
-				return false, model.Errorf(model.CodeInvalidArgument, "join",
+				return model.Errorf(model.CodeInvalidArgument, "join",
 					"--join %s is the port for clients of that node; name the one for nodes, which is its --rpc",
 					address)
 			}
 		}
 	}
-	d := s.cfg.Discovery
-	if d.Kind == "static" {
-		return named, nil
-	}
-	var err error
-	if s.finder, err = discovery.New(discovery.Config{
-		Kind: d.Kind, Address: d.Address, Name: d.Name, Log: s.log,
-	}); err != nil {
-		return false, err
-	}
-	fresh, err := datadir.IsNew(fs)
-	if err != nil || !fresh {
-		return named, err // an existing directory keeps its role
-	}
-	if !d.Bootstrap {
-		return true, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	others, err := s.finder.Lookup(ctx)
-	if err != nil {
-		return false, err
-	}
-	if len(others) > 0 {
-		s.log.Warn("ignoring --bootstrap: other nodes are already registered; joining them", "name", d.Name,
-			"nodes", others)
-	}
-	return len(others) > 0, nil
+	return nil
 }
 
 // forClients reports whether an address is a node's HTTP port. No answer counts as false, because it may be the rpc

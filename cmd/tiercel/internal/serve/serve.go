@@ -19,7 +19,6 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tiercel/actors"
-	"tiercel/actors/runtime/discovery"
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
@@ -118,7 +117,6 @@ type serving struct {
 	licence  licence
 	registry *prometheus.Registry
 	memory   memory
-	finder   *discovery.Finder // nil: static
 	listener net.Listener
 	s3       net.Listener // nil: off
 	http     *httpapi.Server
@@ -155,11 +153,10 @@ func (s *serving) open(ctx context.Context) error {
 	if err := s.listenS3(); err != nil {
 		return err
 	}
-	joins, err := s.joins(ctx, fs)
-	if err != nil {
+	if err := s.checkJoin(ctx, fs); err != nil {
 		return err
 	}
-	if s.data, err = actors.OpenData(fs, rand.Reader, joins); err != nil {
+	if s.data, err = actors.OpenData(fs, rand.Reader, len(s.cfg.Join) > 0); err != nil {
 		return err
 	}
 	s.indexes = s.newIndexes()
@@ -204,11 +201,8 @@ func (s *serving) open(ctx context.Context) error {
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s,
 	}), s.client)
-	if _, err = actors.Start(s.node, s.data, s.options()); err != nil || s.finder == nil {
-		return err
-	}
-	s.finder.Start(s.node.Address(), func(addresses []string) { actors.Discovered(s.node, addresses) })
-	return nil
+	_, err = actors.Start(s.node, s.data, s.options())
+	return err
 }
 
 func (s *serving) options() actors.Options {
@@ -221,7 +215,7 @@ func (s *serving) options() actors.Options {
 	opt.ElectionTicks = max(10, 9*opt.HeartbeatTicks/2)
 	opt.HeartbeatInterval, opt.Join, opt.Failover = s.cfg.HeartbeatInterval, s.cfg.Join, s.cfg.Failover
 	opt.License, opt.LicenseKeys = s.initialLicense(), s.licence.keys
-	opt.Discovers, opt.RandomPort = s.finder != nil, portOf(s.cfg.RPC) == "0"
+	opt.RandomPort = portOf(s.cfg.RPC) == "0"
 	opt.ArchiveEvery = s.cfg.JournalInterval
 	// An upload must not expire while its client is allowed to pause.
 	opt.UploadIdle = max(opt.UploadIdle, s.cfg.StallTimeout+2*stepTimeout)
@@ -273,9 +267,6 @@ func (s *serving) close() error {
 		_ = s.s3.Close() // as above
 	}
 	errs = append(errs, s.closeSecrets())
-	if s.finder != nil {
-		s.finder.Stop()
-	}
 	if s.node != nil {
 		s.indexes.Unthrottle()
 		errs = append(errs, s.node.Stop())

@@ -40,10 +40,10 @@ The catalog is as it was when the backup was made. For later changes this means:
   files' lists what is in them.
 The restored cluster is the same cluster at a higher generation, so do not let it meet one
 that still serves. The new node does not contact old nodes. Both clusters run separately
-until --join or --discovery brings an old node and the new one together. But every member of
+until --join brings an old node and the new one together. But every member of
 the old log that sees the higher generation stops permanently, as after a takeover. So a single
 old worker that joins stops the whole old cluster. To only inspect a backup, start the node
-where no old node can reach it, without --join and --discovery, and discard its directory
+where no old node can reach it, without --join, and discard its directory
 afterwards.`,
 		Example: `  tiercel restore catalog.backup --data-dir /srv/tiercel
   tiercel restore catalog.backup --data-dir /srv/tiercel && tiercel server --data-dir /srv/tiercel`,
