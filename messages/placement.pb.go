@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Asks for the current inputs of the workers' scores. The coordinator sets `round`; repair and compaction do not.
+// Asks for the state and the ranking of the workers. The coordinator sets `round`; repair and compaction do not.
 type ScoreWorkers struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
@@ -80,10 +80,7 @@ type ScoreWorkersReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
 	Workers       map[string]*WorkerView `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by node
-	WeightFree    float64                `protobuf:"fixed64,3,opt,name=weight_free,json=weightFree,proto3" json:"weight_free,omitempty"`
-	WeightDisk    float64                `protobuf:"fixed64,4,opt,name=weight_disk,json=weightDisk,proto3" json:"weight_disk,omitempty"`
-	WeightLoad    float64                `protobuf:"fixed64,5,opt,name=weight_load,json=weightLoad,proto3" json:"weight_load,omitempty"`
-	WeightLatency float64                `protobuf:"fixed64,6,opt,name=weight_latency,json=weightLatency,proto3" json:"weight_latency,omitempty"`
+	Rankings      []*TierRanking         `protobuf:"bytes,3,rep,name=rankings,proto3" json:"rankings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,30 +129,162 @@ func (x *ScoreWorkersReply) GetWorkers() map[string]*WorkerView {
 	return nil
 }
 
-func (x *ScoreWorkersReply) GetWeightFree() float64 {
+func (x *ScoreWorkersReply) GetRankings() []*TierRanking {
 	if x != nil {
-		return x.WeightFree
+		return x.Rankings
+	}
+	return nil
+}
+
+// The workers in the order of their scores for one tier, the best first.
+type TierRanking struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tier          uint32                 `protobuf:"varint,1,opt,name=tier,proto3" json:"tier,omitempty"`
+	Workers       []*WorkerScore         `protobuf:"bytes,2,rep,name=workers,proto3" json:"workers,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TierRanking) Reset() {
+	*x = TierRanking{}
+	mi := &file_messages_placement_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TierRanking) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TierRanking) ProtoMessage() {}
+
+func (x *TierRanking) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_placement_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TierRanking.ProtoReflect.Descriptor instead.
+func (*TierRanking) Descriptor() ([]byte, []int) {
+	return file_messages_placement_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TierRanking) GetTier() uint32 {
+	if x != nil {
+		return x.Tier
 	}
 	return 0
 }
 
-func (x *ScoreWorkersReply) GetWeightDisk() float64 {
+func (x *TierRanking) GetWorkers() []*WorkerScore {
 	if x != nil {
-		return x.WeightDisk
+		return x.Workers
+	}
+	return nil
+}
+
+type WorkerScore struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Score         float64                `protobuf:"fixed64,2,opt,name=score,proto3" json:"score,omitempty"`
+	StableScore   float64                `protobuf:"fixed64,3,opt,name=stable_score,json=stableScore,proto3" json:"stable_score,omitempty"`   // with neutral load and latency, because a volume's own writes raise both
+	CostPerByte   float64                `protobuf:"fixed64,4,opt,name=cost_per_byte,json=costPerByte,proto3" json:"cost_per_byte,omitempty"` // what the score loses for each byte that a plan puts on the worker
+	Free          float64                `protobuf:"fixed64,5,opt,name=free,proto3" json:"free,omitempty"`
+	Disk          float64                `protobuf:"fixed64,6,opt,name=disk,proto3" json:"disk,omitempty"`
+	Load          float64                `protobuf:"fixed64,7,opt,name=load,proto3" json:"load,omitempty"`
+	Latency       float64                `protobuf:"fixed64,8,opt,name=latency,proto3" json:"latency,omitempty"` // the terms, each 0..1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkerScore) Reset() {
+	*x = WorkerScore{}
+	mi := &file_messages_placement_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkerScore) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkerScore) ProtoMessage() {}
+
+func (x *WorkerScore) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_placement_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkerScore.ProtoReflect.Descriptor instead.
+func (*WorkerScore) Descriptor() ([]byte, []int) {
+	return file_messages_placement_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *WorkerScore) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *WorkerScore) GetScore() float64 {
+	if x != nil {
+		return x.Score
 	}
 	return 0
 }
 
-func (x *ScoreWorkersReply) GetWeightLoad() float64 {
+func (x *WorkerScore) GetStableScore() float64 {
 	if x != nil {
-		return x.WeightLoad
+		return x.StableScore
 	}
 	return 0
 }
 
-func (x *ScoreWorkersReply) GetWeightLatency() float64 {
+func (x *WorkerScore) GetCostPerByte() float64 {
 	if x != nil {
-		return x.WeightLatency
+		return x.CostPerByte
+	}
+	return 0
+}
+
+func (x *WorkerScore) GetFree() float64 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *WorkerScore) GetDisk() float64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *WorkerScore) GetLoad() float64 {
+	if x != nil {
+		return x.Load
+	}
+	return 0
+}
+
+func (x *WorkerScore) GetLatency() float64 {
+	if x != nil {
+		return x.Latency
 	}
 	return 0
 }
@@ -171,7 +300,7 @@ type VolumeRound struct {
 
 func (x *VolumeRound) Reset() {
 	*x = VolumeRound{}
-	mi := &file_messages_placement_proto_msgTypes[2]
+	mi := &file_messages_placement_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -183,7 +312,7 @@ func (x *VolumeRound) String() string {
 func (*VolumeRound) ProtoMessage() {}
 
 func (x *VolumeRound) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[2]
+	mi := &file_messages_placement_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -196,7 +325,7 @@ func (x *VolumeRound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRound.ProtoReflect.Descriptor instead.
 func (*VolumeRound) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{2}
+	return file_messages_placement_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *VolumeRound) GetStatus() *ClusterStatusReply {
@@ -230,7 +359,7 @@ type WorkerView struct {
 
 func (x *WorkerView) Reset() {
 	*x = WorkerView{}
-	mi := &file_messages_placement_proto_msgTypes[3]
+	mi := &file_messages_placement_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -242,7 +371,7 @@ func (x *WorkerView) String() string {
 func (*WorkerView) ProtoMessage() {}
 
 func (x *WorkerView) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[3]
+	mi := &file_messages_placement_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -255,7 +384,7 @@ func (x *WorkerView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerView.ProtoReflect.Descriptor instead.
 func (*WorkerView) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{3}
+	return file_messages_placement_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *WorkerView) GetReport() *CapacityReport {
@@ -320,7 +449,7 @@ type SuspectWorker struct {
 
 func (x *SuspectWorker) Reset() {
 	*x = SuspectWorker{}
-	mi := &file_messages_placement_proto_msgTypes[4]
+	mi := &file_messages_placement_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -332,7 +461,7 @@ func (x *SuspectWorker) String() string {
 func (*SuspectWorker) ProtoMessage() {}
 
 func (x *SuspectWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[4]
+	mi := &file_messages_placement_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -345,7 +474,7 @@ func (x *SuspectWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectWorker.ProtoReflect.Descriptor instead.
 func (*SuspectWorker) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{4}
+	return file_messages_placement_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SuspectWorker) GetNode() string {
@@ -391,7 +520,7 @@ type ExplainScores struct {
 
 func (x *ExplainScores) Reset() {
 	*x = ExplainScores{}
-	mi := &file_messages_placement_proto_msgTypes[5]
+	mi := &file_messages_placement_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -403,7 +532,7 @@ func (x *ExplainScores) String() string {
 func (*ExplainScores) ProtoMessage() {}
 
 func (x *ExplainScores) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[5]
+	mi := &file_messages_placement_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -416,7 +545,7 @@ func (x *ExplainScores) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainScores.ProtoReflect.Descriptor instead.
 func (*ExplainScores) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{5}
+	return file_messages_placement_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ExplainScores) GetHeader() *Header {
@@ -467,7 +596,7 @@ type ExplainPlacement struct {
 
 func (x *ExplainPlacement) Reset() {
 	*x = ExplainPlacement{}
-	mi := &file_messages_placement_proto_msgTypes[6]
+	mi := &file_messages_placement_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +608,7 @@ func (x *ExplainPlacement) String() string {
 func (*ExplainPlacement) ProtoMessage() {}
 
 func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[6]
+	mi := &file_messages_placement_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +621,7 @@ func (x *ExplainPlacement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacement.ProtoReflect.Descriptor instead.
 func (*ExplainPlacement) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{6}
+	return file_messages_placement_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ExplainPlacement) GetHeader() *Header {
@@ -543,7 +672,7 @@ type ExplainPlacementReply struct {
 
 func (x *ExplainPlacementReply) Reset() {
 	*x = ExplainPlacementReply{}
-	mi := &file_messages_placement_proto_msgTypes[7]
+	mi := &file_messages_placement_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +684,7 @@ func (x *ExplainPlacementReply) String() string {
 func (*ExplainPlacementReply) ProtoMessage() {}
 
 func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[7]
+	mi := &file_messages_placement_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +697,7 @@ func (x *ExplainPlacementReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainPlacementReply.ProtoReflect.Descriptor instead.
 func (*ExplainPlacementReply) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{7}
+	return file_messages_placement_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ExplainPlacementReply) GetHeader() *Header {
@@ -673,7 +802,7 @@ type JudgedWorker struct {
 
 func (x *JudgedWorker) Reset() {
 	*x = JudgedWorker{}
-	mi := &file_messages_placement_proto_msgTypes[8]
+	mi := &file_messages_placement_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -685,7 +814,7 @@ func (x *JudgedWorker) String() string {
 func (*JudgedWorker) ProtoMessage() {}
 
 func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_placement_proto_msgTypes[8]
+	mi := &file_messages_placement_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -698,7 +827,7 @@ func (x *JudgedWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JudgedWorker.ProtoReflect.Descriptor instead.
 func (*JudgedWorker) Descriptor() ([]byte, []int) {
-	return file_messages_placement_proto_rawDescGZIP(), []int{8}
+	return file_messages_placement_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *JudgedWorker) GetNode() string {
@@ -779,20 +908,26 @@ const file_messages_placement_proto_rawDesc = "" +
 	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"W\n" +
 	"\fScoreWorkers\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12-\n" +
-	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xd1\x02\n" +
+	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xfc\x01\n" +
 	"\x11ScoreWorkersReply\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12D\n" +
-	"\aworkers\x18\x02 \x03(\v2*.tiercel.v1.ScoreWorkersReply.WorkersEntryR\aworkers\x12\x1f\n" +
-	"\vweight_free\x18\x03 \x01(\x01R\n" +
-	"weightFree\x12\x1f\n" +
-	"\vweight_disk\x18\x04 \x01(\x01R\n" +
-	"weightDisk\x12\x1f\n" +
-	"\vweight_load\x18\x05 \x01(\x01R\n" +
-	"weightLoad\x12%\n" +
-	"\x0eweight_latency\x18\x06 \x01(\x01R\rweightLatency\x1aR\n" +
+	"\aworkers\x18\x02 \x03(\v2*.tiercel.v1.ScoreWorkersReply.WorkersEntryR\aworkers\x123\n" +
+	"\brankings\x18\x03 \x03(\v2\x17.tiercel.v1.TierRankingR\brankings\x1aR\n" +
 	"\fWorkersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"\xd9\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"T\n" +
+	"\vTierRanking\x12\x12\n" +
+	"\x04tier\x18\x01 \x01(\rR\x04tier\x121\n" +
+	"\aworkers\x18\x02 \x03(\v2\x17.tiercel.v1.WorkerScoreR\aworkers\"\xd4\x01\n" +
+	"\vWorkerScore\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05score\x18\x02 \x01(\x01R\x05score\x12!\n" +
+	"\fstable_score\x18\x03 \x01(\x01R\vstableScore\x12\"\n" +
+	"\rcost_per_byte\x18\x04 \x01(\x01R\vcostPerByte\x12\x12\n" +
+	"\x04free\x18\x05 \x01(\x01R\x04free\x12\x12\n" +
+	"\x04disk\x18\x06 \x01(\x01R\x04disk\x12\x12\n" +
+	"\x04load\x18\a \x01(\x01R\x04load\x12\x18\n" +
+	"\alatency\x18\b \x01(\x01R\alatency\"\xd9\x01\n" +
 	"\vVolumeRound\x126\n" +
 	"\x06status\x18\x01 \x01(\v2\x1e.tiercel.v1.ClusterStatusReplyR\x06status\x12>\n" +
 	"\areached\x18\x02 \x03(\v2$.tiercel.v1.VolumeRound.ReachedEntryR\areached\x1aR\n" +
@@ -866,46 +1001,50 @@ func file_messages_placement_proto_rawDescGZIP() []byte {
 	return file_messages_placement_proto_rawDescData
 }
 
-var file_messages_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_messages_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_messages_placement_proto_goTypes = []any{
 	(*ScoreWorkers)(nil),          // 0: tiercel.v1.ScoreWorkers
 	(*ScoreWorkersReply)(nil),     // 1: tiercel.v1.ScoreWorkersReply
-	(*VolumeRound)(nil),           // 2: tiercel.v1.VolumeRound
-	(*WorkerView)(nil),            // 3: tiercel.v1.WorkerView
-	(*SuspectWorker)(nil),         // 4: tiercel.v1.SuspectWorker
-	(*ExplainScores)(nil),         // 5: tiercel.v1.ExplainScores
-	(*ExplainPlacement)(nil),      // 6: tiercel.v1.ExplainPlacement
-	(*ExplainPlacementReply)(nil), // 7: tiercel.v1.ExplainPlacementReply
-	(*JudgedWorker)(nil),          // 8: tiercel.v1.JudgedWorker
-	nil,                           // 9: tiercel.v1.ScoreWorkersReply.WorkersEntry
-	nil,                           // 10: tiercel.v1.VolumeRound.ReachedEntry
-	(*ClusterStatusReply)(nil),    // 11: tiercel.v1.ClusterStatusReply
-	(*CapacityReport)(nil),        // 12: tiercel.v1.CapacityReport
-	(*Header)(nil),                // 13: tiercel.v1.Header
-	(*Error)(nil),                 // 14: tiercel.v1.Error
-	(*VolumeRow)(nil),             // 15: tiercel.v1.VolumeRow
+	(*TierRanking)(nil),           // 2: tiercel.v1.TierRanking
+	(*WorkerScore)(nil),           // 3: tiercel.v1.WorkerScore
+	(*VolumeRound)(nil),           // 4: tiercel.v1.VolumeRound
+	(*WorkerView)(nil),            // 5: tiercel.v1.WorkerView
+	(*SuspectWorker)(nil),         // 6: tiercel.v1.SuspectWorker
+	(*ExplainScores)(nil),         // 7: tiercel.v1.ExplainScores
+	(*ExplainPlacement)(nil),      // 8: tiercel.v1.ExplainPlacement
+	(*ExplainPlacementReply)(nil), // 9: tiercel.v1.ExplainPlacementReply
+	(*JudgedWorker)(nil),          // 10: tiercel.v1.JudgedWorker
+	nil,                           // 11: tiercel.v1.ScoreWorkersReply.WorkersEntry
+	nil,                           // 12: tiercel.v1.VolumeRound.ReachedEntry
+	(*ClusterStatusReply)(nil),    // 13: tiercel.v1.ClusterStatusReply
+	(*CapacityReport)(nil),        // 14: tiercel.v1.CapacityReport
+	(*Header)(nil),                // 15: tiercel.v1.Header
+	(*Error)(nil),                 // 16: tiercel.v1.Error
+	(*VolumeRow)(nil),             // 17: tiercel.v1.VolumeRow
 }
 var file_messages_placement_proto_depIdxs = []int32{
-	2,  // 0: tiercel.v1.ScoreWorkers.round:type_name -> tiercel.v1.VolumeRound
-	9,  // 1: tiercel.v1.ScoreWorkersReply.workers:type_name -> tiercel.v1.ScoreWorkersReply.WorkersEntry
-	11, // 2: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
-	10, // 3: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
-	12, // 4: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
-	13, // 5: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
-	6,  // 6: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
-	2,  // 7: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
-	13, // 8: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	13, // 9: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	14, // 10: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	8,  // 11: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	15, // 12: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	3,  // 13: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
-	3,  // 14: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	4,  // 0: tiercel.v1.ScoreWorkers.round:type_name -> tiercel.v1.VolumeRound
+	11, // 1: tiercel.v1.ScoreWorkersReply.workers:type_name -> tiercel.v1.ScoreWorkersReply.WorkersEntry
+	2,  // 2: tiercel.v1.ScoreWorkersReply.rankings:type_name -> tiercel.v1.TierRanking
+	3,  // 3: tiercel.v1.TierRanking.workers:type_name -> tiercel.v1.WorkerScore
+	13, // 4: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
+	12, // 5: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
+	14, // 6: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
+	15, // 7: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
+	8,  // 8: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
+	4,  // 9: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
+	15, // 10: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	15, // 11: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	16, // 12: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	10, // 13: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	17, // 14: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	5,  // 15: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
+	5,  // 16: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_messages_placement_proto_init() }
@@ -924,7 +1063,7 @@ func file_messages_placement_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_placement_proto_rawDesc), len(file_messages_placement_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

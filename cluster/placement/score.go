@@ -46,28 +46,8 @@ type Worker struct {
 	HasLatency     bool
 	// Open counts its open volumes. It stands in for load that no report shows yet.
 	Open int
-}
-
-// Weights of the four terms; they sum to 1.
-type Weights struct{ Free, Disk, Load, Latency float64 }
-
-// DefaultWeights are those of docs/design.md "Placement".
-func DefaultWeights() Weights { return Weights{Free: 0.40, Disk: 0.30, Load: 0.20, Latency: 0.10} }
-
-// Check returns an error unless each weight is in 0..1 and they sum to 1.
-func (w Weights) Check() error {
-	sum := 0.0
-	for _, share := range [...]float64{w.Free, w.Disk, w.Load, w.Latency} {
-		if !(share >= 0 && share <= 1) {
-			return model.Errorf(model.CodeInvalidArgument, "placement weights", "each weight must be between 0 and 1")
-		}
-		sum += share
-	}
-	if sum < 0.999 || sum > 1.001 {
-		return model.Errorf(model.CodeInvalidArgument, "placement weights",
-			"the weights sum to %.3f; they must sum to 1", sum)
-	}
-	return nil
+	// Planned is how many bytes the current plan adds to it; negative if the plan frees more.
+	Planned float64
 }
 
 // Terms are the parts of a score, each 0..1, before they are weighted.
@@ -106,67 +86,7 @@ const (
 	// volumes is chosen. It lies between the differences inside a class of disks and those between classes, so an SSD
 	// is still preferred to a hard disk.
 	SimilarScore = 0.05
-	// unknown stands for a term that was never measured.
-	unknown = 0.5
-	// farAway is the latency from which on the term is 0.
-	farAway = 20 * time.Millisecond
 )
-
-// diskMatch is how well a type of disk suits a tier: SSD first for tiers 1 and 2, HDD first for tier 3 (docs/design.md
-// "Tiers"), unless the tier's row specifies a preference.
-func diskMatch(t model.Tier, preference, diskType string) float64 {
-	type match struct{ nvme, ssd, hdd float64 }
-	m := match{1, 0.9, 0}
-	switch t {
-	case model.TierImportant:
-		m = match{1, 0.95, 0.5}
-	case model.TierRebuildable:
-		m = match{0.1, 0.3, 1}
-	}
-	switch preference {
-	case "nvme":
-		m = match{1, 0.5, 0}
-	case "ssd":
-		m = match{1, 1, 0}
-	case "hdd":
-		m = match{0.1, 0.3, 1}
-	case "any":
-		m = match{1, 1, 1}
-	}
-	switch diskType {
-	case "nvme":
-		return m.nvme
-	case "ssd":
-		return m.ssd
-	case "hdd":
-		return m.hdd
-	}
-	return unknown
-}
-
-// Score weighs one worker for a volume of a tier; preference is a type of disk, any,
-// or empty for the tier's own.
-func Score(t model.Tier, preference string, w *Worker, by Weights) (Terms, float64) {
-	terms := Terms{Disk: diskMatch(t, preference, w.DiskType), Load: unknown, Latency: unknown}
-	if w.Total > 0 {
-		terms.Free = min(1, float64(w.Free)/float64(w.Total))
-	}
-	if w.IOLoad >= 0 {
-		terms.Load = 1 - min(1, w.IOLoad)
-	}
-	if w.HasLatency {
-		terms.Latency = 1 - min(1, float64(max(0, w.Latency))/float64(farAway))
-	}
-	return terms, by.Free*terms.Free + by.Disk*terms.Disk + by.Load*terms.Load + by.Latency*terms.Latency
-}
-
-// StableScore returns the part of a worker's score that does not change from one moment to
-// the next: free capacity and disk type. I/O load and latency are left out, because the
-// writes that a worker gets raise both.
-func StableScore(t model.Tier, preference string, w *Worker, by Weights) float64 {
-	terms, _ := Score(t, preference, w, by)
-	return by.Free*terms.Free + by.Disk*terms.Disk
-}
 
 // refuse applies the filters that do not depend on the other chosen workers.
 func refuse(w *Worker, bytes uint64) (Refusal, string) {
@@ -197,10 +117,11 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 
 // Request is one choice.
 type Request struct {
-	Tier       model.Tier
-	Bytes      uint64 // that must fit now
-	Copies     int    // wanted
-	Preference string // of disk, from the tier's row; empty: the tier's own
+	Tier   model.Tier
+	Bytes  uint64 // that must fit now
+	Copies int    // wanted
+	// Stable chooses by the stable scores, which ignore load and latency.
+	Stable bool
 	// First must be the first member, whatever its score; empty: the best worker is.
 	First string
 	// Existing are nodes that hold a copy already and keep it. New copies go to other hosts, and away from their racks
@@ -211,7 +132,7 @@ type Request struct {
 // Pick judges every worker and chooses members, the best first. There may be fewer than were asked for; the caller
 // checks the minimum. judged is ordered: chosen, eligible by score, refused by name. Ties go to the lower node id, so
 // the same input gives the same choice.
-func Pick(req Request, workers []Worker, by Weights) (members []string, judged []Evaluation) {
+func Pick(req Request, workers []Worker, by Ranking) (members []string, judged []Evaluation) {
 	byNode, judged := evaluate(req, workers, by)
 	d := domainsOf(req.Existing, byNode)
 	if members = choose(req, nil, judged, byNode, d); len(members) < req.Copies {
@@ -224,15 +145,15 @@ func Pick(req Request, workers []Worker, by Weights) (members []string, judged [
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes
 // stay where they are for small differences, so others may score higher.
-func Explain(req Request, members []string, workers []Worker, by Weights) []Evaluation {
+func Explain(req Request, members []string, workers []Worker, by Ranking) []Evaluation {
 	byNode, judged := evaluate(req, workers, by)
 	d := domainsOf(members, byNode)
 	return mark(judged, members, byNode, d,
 		"open volumes stay where they are for a momentary load or latency, or a small difference in free space")
 }
 
-// evaluate scores the workers, the best first, and applies refuse to each.
-func evaluate(req Request, workers []Worker, by Weights) (byNode map[string]*Worker, judged []Evaluation) {
+// evaluate lists the workers with their scores, the best first, and applies refuse to each.
+func evaluate(req Request, workers []Worker, by Ranking) (byNode map[string]*Worker, judged []Evaluation) {
 	byNode = make(map[string]*Worker, len(workers))
 	for i := range workers {
 		w := &workers[i]
@@ -240,8 +161,17 @@ func evaluate(req Request, workers []Worker, by Weights) (byNode map[string]*Wor
 			continue // not even listed as refused
 		}
 		byNode[w.Node] = w
-		j := Evaluation{Node: w.Node, Open: w.Open}
-		j.Terms, j.Score = Score(req.Tier, req.Preference, w, by)
+		s := by[req.Tier][w.Node] // nil for a worker that has not reported, which is refused
+		j := Evaluation{
+			Node: w.Node, Open: w.Open, Score: s.GetScore() - w.Planned*s.GetCostPerByte(),
+			Terms: Terms{s.GetFree(), s.GetDisk(), s.GetLoad(), s.GetLatency()},
+		}
+		if w.Total > 0 {
+			j.Terms.Free -= w.Planned / float64(w.Total)
+		}
+		if req.Stable {
+			j.Score, j.Terms.Load, j.Terms.Latency = s.GetStableScore(), unknown, unknown
+		}
 		j.Refusal, j.Detail = refuse(w, req.Bytes)
 		judged = append(judged, j)
 	}

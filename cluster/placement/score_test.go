@@ -32,14 +32,13 @@ func TestScore_IsTheWeightedSumOfItsTerms(t *testing.T) {
 	w := worker("a", func(w *placement.Worker) {
 		w.Free, w.Total, w.DiskType, w.IOLoad, w.Latency = 25, 100, "hdd", 0.5, 10*time.Millisecond
 	})
-	terms, score := placement.Score(model.TierRebuildable, "", &w, by)
-	assert.Equal(t, placement.Terms{Free: 0.25, Disk: 1, Load: 0.5, Latency: 0.5}, terms)
-	assert.InDelta(t, 0.4*0.25+0.3*1+0.2*0.5+0.1*0.5, score, 1e-9)
-	terms, _ = placement.Score(model.TierCritical, "", &w, by)
-	assert.Zero(t, terms.Disk, "what is critical does not go onto a hard disk while anything else is there")
+	s := rank(w)[model.TierRebuildable]["a"]
+	assert.Equal(t, []float64{0.25, 1, 0.5, 0.5}, []float64{s.Free, s.Disk, s.Load, s.Latency})
+	assert.InDelta(t, 0.4*0.25+0.3*1+0.2*0.5+0.1*0.5, s.Score, 1e-9)
+	assert.Zero(t, rank(w)[model.TierCritical]["a"].Disk, "critical data avoids hard disks")
 	w.IOLoad, w.HasLatency, w.DiskType = -1, false, ""
-	terms, _ = placement.Score(model.TierCritical, "", &w, by)
-	assert.Equal(t, placement.Terms{Free: 0.25, Disk: 0.5, Load: 0.5, Latency: 0.5}, terms,
+	s = rank(w)[model.TierCritical]["a"]
+	assert.Equal(t, []float64{0.25, 0.5, 0.5, 0.5}, []float64{s.Free, s.Disk, s.Load, s.Latency},
 		"what was never measured is neither good nor bad")
 }
 
@@ -64,8 +63,7 @@ func TestPick_EveryFilterHasItsName(t *testing.T) {
 		{placement.SameHost, func(w *placement.Worker) { w.Host = "host of b" }},
 	} {
 		workers := []placement.Worker{worker("a", c.change, func(w *placement.Worker) { w.Free = 1 }), worker("b")}
-		members, judged := placement.Pick(placement.Request{Tier: 1, Bytes: 10, Copies: 2}, workers,
-			placement.DefaultWeights())
+		members, judged := pick(placement.Request{Tier: 1, Bytes: 10, Copies: 2}, workers)
 		assert.Equal(t, []string{"b"}, members, c.why)
 		assert.Equal(t, "b", judged[0].Node)
 		assert.Equal(t, c.why, judged[1].Refusal)
@@ -82,21 +80,19 @@ func TestPick_SpreadsOverDatacentersThenRacksThenHosts(t *testing.T) {
 		worker("d", at("y", "r1", 10)),
 	}
 	for copies, want := range [][]string{{}, {"a"}, {"a", "d"}, {"a", "d", "c"}, {"a", "d", "c", "b"}} {
-		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: copies}, workers, placement.DefaultWeights())
+		members, _ := pick(placement.Request{Tier: 1, Copies: copies}, workers)
 		assert.ElementsMatch(t, want, members)
 	}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1, Existing: []string{"a"}}, workers,
-		placement.DefaultWeights())
+	members, _ := pick(placement.Request{Tier: 1, Copies: 1, Existing: []string{"a"}}, workers)
 	assert.Equal(t, []string{"d"}, members, "a further copy goes away from those that stay")
 
-	_, judged := placement.Pick(placement.Request{Tier: 1, Copies: 2}, workers, placement.DefaultWeights())
+	_, judged := pick(placement.Request{Tier: 1, Copies: 2}, workers)
 	for _, j := range judged {
 		assert.Equal(t, j.Node == "b" || j.Node == "c", j.Detail != "",
 			"%s: who is passed over for a lower score hears why", j.Node)
 	}
-	_, judged = placement.Pick(placement.Request{Tier: 1, Copies: 4},
-		append(workers, worker("left", func(w *placement.Worker) { w.State = messages.WorkerState_LEFT })),
-		placement.DefaultWeights())
+	_, judged = pick(placement.Request{Tier: 1, Copies: 4},
+		append(workers, worker("left", func(w *placement.Worker) { w.State = messages.WorkerState_LEFT })))
 	assert.Len(t, judged, 4, "who has left is nobody's worker")
 }
 
@@ -110,7 +106,7 @@ func TestPick_OpenVolumesTakeTurns(t *testing.T) {
 		for i := range workers {
 			workers[i].Open = load[workers[i].Node]
 		}
-		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 3}, workers, placement.DefaultWeights())
+		members, _ := pick(placement.Request{Tier: 1, Copies: 3}, workers)
 		require.Len(t, members, 3)
 		for _, m := range members {
 			load[m]++
@@ -130,8 +126,7 @@ func TestPick_TheFirstMemberCanBeGiven(t *testing.T) {
 	for first, want := range map[string][]string{
 		"": {"a", "b"}, "b": {"b", "a"}, "c": {"c", "a"}, "e": {"e", "a"}, "d": nil, "nobody": nil,
 	} {
-		members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 2, First: first}, workers,
-			placement.DefaultWeights())
+		members, _ := pick(placement.Request{Tier: 1, Copies: 2, First: first}, workers)
 		assert.Equal(t, want, members, "first %q", first)
 	}
 }
@@ -142,8 +137,7 @@ func TestExplain_TheChoiceIsWhereTheVolumeIs(t *testing.T) {
 		worker("c", func(w *placement.Worker) { w.Host = "host of b" }),
 		worker("d", func(w *placement.Worker) { w.State, w.Free = messages.WorkerState_DEGRADED, 30 }),
 	}
-	judged := placement.Explain(placement.Request{Tier: 1, Copies: 2}, []string{"b", "d"}, workers,
-		placement.DefaultWeights())
+	judged := placement.Explain(placement.Request{Tier: 1, Copies: 2}, []string{"b", "d"}, workers, rank(workers...))
 	require.Len(t, judged, 4)
 	assert.Equal(t, []string{"b", "d", "a", "c"}, []string{
 		judged[0].Node, judged[1].Node, judged[2].Node, judged[3].Node,
@@ -155,12 +149,11 @@ func TestExplain_TheChoiceIsWhereTheVolumeIs(t *testing.T) {
 }
 
 func TestLasting_LeavesOutWhatChangesWithEveryWrite(t *testing.T) {
-	by := placement.DefaultWeights()
 	idle := worker("a")
 	busy := worker("a", func(w *placement.Worker) { w.IOLoad, w.Latency, w.Open = 1, time.Second, 7 })
-	assert.InDelta(t, 0.4*0.5+0.3*0.9, placement.StableScore(model.TierCritical, "", &idle, by), 1e-9)
-	assert.InDelta(t, placement.StableScore(model.TierCritical, "", &idle, by),
-		placement.StableScore(model.TierCritical, "", &busy, by), 1e-9)
+	for _, w := range []placement.Worker{idle, busy} {
+		assert.InDelta(t, 0.4*0.5+0.3*0.9+0.3*0.5, rank(w)[model.TierCritical]["a"].StableScore, 1e-9)
+	}
 }
 
 func TestPick_AnSSDIsPreferredToAHardDiskHoweverManyVolumesAreOpen(t *testing.T) {
@@ -168,9 +161,9 @@ func TestPick_AnSSDIsPreferredToAHardDiskHoweverManyVolumesAreOpen(t *testing.T)
 		worker("ssd", func(w *placement.Worker) { w.Open = 4 }),
 		worker("hdd", func(w *placement.Worker) { w.DiskType, w.Free = "hdd", 60 }),
 	}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1}, workers, placement.DefaultWeights())
+	members, _ := pick(placement.Request{Tier: 1, Copies: 1}, workers)
 	assert.Equal(t, []string{"ssd"}, members)
-	members, _ = placement.Pick(placement.Request{Tier: 3, Copies: 1}, workers, placement.DefaultWeights())
+	members, _ = pick(placement.Request{Tier: 3, Copies: 1}, workers)
 	assert.Equal(t, []string{"hdd"}, members)
 }
 
@@ -179,7 +172,7 @@ func TestPick_FewerOpenVolumesCountOnlyAmongThoseThatScoreLikeTheBest(t *testing
 	for i, free := range []uint64{90, 80, 70, 60} { // each scores 0.04 less than the one before
 		workers = append(workers, worker(fmt.Sprint("w", i), func(w *placement.Worker) { w.Free, w.Open = free, 9-i }))
 	}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 1}, workers, placement.DefaultWeights())
+	members, _ := pick(placement.Request{Tier: 1, Copies: 1}, workers)
 	assert.Equal(t, []string{"w1"}, members, "small differences do not add up")
 }
 
@@ -204,7 +197,7 @@ func TestPick_PropertiesOverManyClusters(t *testing.T) {
 			workers = append(workers, w)
 		}
 		req := placement.Request{Tier: model.Tier(1 + rng.IntN(3)), Copies: 1 + rng.IntN(4)}
-		members, judged := placement.Pick(req, workers, placement.DefaultWeights())
+		members, judged := pick(req, workers)
 		require.Len(t, members, min(req.Copies, len(hosts)))
 		require.Len(t, judged, len(workers))
 		on := map[string]bool{}
@@ -218,7 +211,26 @@ func TestPick_PropertiesOverManyClusters(t *testing.T) {
 			}
 		}
 		rng.Shuffle(len(workers), func(i, j int) { workers[i], workers[j] = workers[j], workers[i] })
-		again, _ := placement.Pick(req, workers, placement.DefaultWeights())
+		again, _ := pick(req, workers)
 		require.Equal(t, members, again, "the order of the workers decides nothing")
 	}
+}
+
+func rank(workers ...placement.Worker) placement.Ranking {
+	return placement.RankingOf(placement.Rank(workers, nil, placement.DefaultWeights()))
+}
+
+func pick(req placement.Request, workers []placement.Worker) ([]string, []placement.Evaluation) {
+	return placement.Pick(req, workers, rank(workers...))
+}
+
+func TestPick_PlannedBytesCountLikeWrittenOnes(t *testing.T) {
+	req := placement.Request{Tier: 1, Copies: 1}
+	planned, written := worker("a"), worker("a")
+	planned.Planned, written.Free = float64(planned.Free/2), written.Free/2
+	members, got := pick(req, []placement.Worker{planned, worker("b")})
+	_, want := pick(req, []placement.Worker{written, worker("b")})
+	assert.Equal(t, []string{"b"}, members)
+	assert.InDelta(t, want[1].Score, got[1].Score, 1e-9)
+	assert.InDelta(t, want[1].Terms.Free, got[1].Terms.Free, 1e-9)
 }

@@ -29,7 +29,7 @@ func TestPick_ASlowDiskIsUsedOnlyWhereACopyWouldBeMissing(t *testing.T) {
 		}, []string{"a", "b", "c"}},
 	} {
 		workers := append(c.workers, worker("a", slow(100)))
-		members, judged := placement.Pick(placement.Request{Tier: 1, Copies: 3}, workers, placement.DefaultWeights())
+		members, judged := pick(placement.Request{Tier: 1, Copies: 3}, workers)
 		assert.ElementsMatch(t, c.want, members, c.what)
 		assert.NotEqual(t, "a", members[0], "%s: the primary has another", c.what)
 		for _, j := range judged {
@@ -44,6 +44,6 @@ func TestPick_ASlowDiskIsUsedOnlyWhereACopyWouldBeMissing(t *testing.T) {
 func TestPick_ASlowDiskThatIsFullGetsNoCopy(t *testing.T) {
 	full := worker("a", func(w *placement.Worker) { w.Slow, w.Writable = "it takes 100ms", 0 })
 	workers := []placement.Worker{full, worker("b"), worker("c")}
-	members, _ := placement.Pick(placement.Request{Tier: 1, Copies: 3}, workers, placement.DefaultWeights())
+	members, _ := pick(placement.Request{Tier: 1, Copies: 3}, workers)
 	assert.ElementsMatch(t, []string{"b", "c"}, members)
 }

@@ -72,20 +72,3 @@ func RoomForVolume(total uint64) uint64 { return min(64<<20, total/32) }
 func ShortOfSpace(r *messages.CapacityReport) bool {
 	return r.Failing == "" && r.TotalBytes > 0 && r.WritableBytes < RoomForVolume(r.TotalBytes)
 }
-
-// WeightsOf returns the weights in the settings or in a ScoreWorkersReply, or the default ones if those are invalid.
-func WeightsOf(s interface {
-	GetWeightFree() float64
-	GetWeightDisk() float64
-	GetWeightLoad() float64
-	GetWeightLatency() float64
-},
-) Weights {
-	w := Weights{
-		Free: s.GetWeightFree(), Disk: s.GetWeightDisk(), Load: s.GetWeightLoad(), Latency: s.GetWeightLatency(),
-	}
-	if w.Check() != nil {
-		return DefaultWeights()
-	}
-	return w
-}

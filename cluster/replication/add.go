@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/placement"
-	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -114,17 +113,14 @@ func (p *planner) add(v *volume) {
 // it is better than a worse place.
 func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool) (node, decision, blocked string) {
 	all := p.candidates(allowed)
-	req := placement.Request{
-		Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders,
-		Preference: tier.Preference(p.in.Tiers, v.tier),
-	}
-	best, judged := placement.Pick(req, all, p.in.Weights)
+	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
+	best, judged := placement.Pick(req, all, p.in.Ranking)
 	if len(best) == 0 && allowed == nil && len(holders) < v.wanted {
 		// A missing copy comes before the writes of clients, so it may use the space that they must leave free.
 		for i := range all {
 			all[i].Watermark = ""
 		}
-		best, judged = placement.Pick(req, all, p.in.Weights)
+		best, judged = placement.Pick(req, all, p.in.Ranking)
 	}
 	if len(best) == 0 {
 		return "", "", "no worker can take a further copy" + placement.Refusals(judged)
@@ -137,7 +133,7 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 	free := slices.DeleteFunc(slices.Clone(all), func(w placement.Worker) bool {
 		return !p.room(w.Node) && !slices.Contains(holders, w.Node)
 	})
-	next, others := placement.Pick(req, free, p.in.Weights)
+	next, others := placement.Pick(req, free, p.in.Ranking)
 	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||
 		p.spread(append(slices.Clone(holders), next[0])).compare(p.spread(append(slices.Clone(holders), best[0]))) < 0 {
@@ -155,6 +151,7 @@ func (p *planner) candidates(allowed func(*Worker) bool) []placement.Worker {
 		taken := float64(w.Free) - p.free[node]
 		c.Writable = uint64(max(0, float64(w.Writable)-max(0, taken)))
 		c.Free = uint64(max(0, p.free[node]))
+		c.Planned = float64(w.Free) - float64(min(c.Free, c.Total))
 		c.Open += p.incoming[node] // copies that no report counts yet
 		if allowed != nil && !allowed(w) {
 			c.Suspect = "a copy there would not help"

@@ -40,7 +40,7 @@ func runStories(t *testing.T, stories []story) {
 			if s.change != nil {
 				s.change(&given)
 			}
-			out := replication.Plan(given)
+			out := replication.Plan(ranked(given))
 			assert.Equal(t, append([]string{}, s.steps...), say(out.Steps))
 			assert.Equal(t, append([]string{}, s.views...), sayJobs(out.Jobs))
 			assert.Equal(t, s.done, out.Done)
@@ -53,7 +53,7 @@ func runStories(t *testing.T, stories []story) {
 			} else {
 				assert.Contains(t, strings.Join(blockers, "\n"), s.blocked)
 			}
-			assert.Equal(t, out, replication.Plan(given), "the same input is the same plan")
+			assert.Equal(t, out, replication.Plan(ranked(given)), "the same input is the same plan")
 		})
 	}
 }
@@ -278,7 +278,7 @@ func TestPlan_ReadsACopyThatStaysBeforeAnotherGoes(t *testing.T) {
 	}
 	given.Jobs, given.PerWorker, given.Total = job, 2, 3
 	assert.Equal(t, []string{"check 1 c for DRAIN a", "check 2 b for DRAIN a", "settle 9 b"},
-		say(replication.Plan(given).Steps), "what is to be made whole comes first")
+		say(replication.Plan(ranked(given)).Steps), "what is to be made whole comes first")
 }
 
 func TestPlan_FollowsTheCopiesThatATierWants(t *testing.T) {

@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
-	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -235,7 +233,6 @@ func (p *planner) improvesBalance(v *volume, from, to string) bool {
 	if v.tier == model.TierRebuildable {
 		return true
 	}
-	here, _ := placement.Score(v.tier, tier.Preference(p.in.Tiers, v.tier), &a.Worker, p.in.Weights)
-	there, _ := placement.Score(v.tier, tier.Preference(p.in.Tiers, v.tier), &b.Worker, p.in.Weights)
-	return there.Disk >= here.Disk
+	scores := p.in.Ranking[v.tier]
+	return scores[to].GetDisk() >= scores[from].GetDisk()
 }

@@ -23,11 +23,11 @@ func fullAndEmpty(change ...func(*replication.Worker)) replication.Input {
 
 func TestPlan_RebalancesOnlyWhenAJobAsksForIt(t *testing.T) {
 	i := fullAndEmpty()
-	assert.Empty(t, replication.Plan(i).Steps)
-	assert.Empty(t, replication.Plan(i).Jobs)
+	assert.Empty(t, replication.Plan(ranked(i)).Steps)
+	assert.Empty(t, replication.Plan(ranked(i)).Jobs)
 
 	i.Jobs, i.PerWorker = jobsOf(running(90, rebalance, "")), 2
-	out := replication.Plan(i)
+	out := replication.Plan(ranked(i))
 	require.Len(t, out.Steps, 4)
 	for _, s := range out.Steps {
 		assert.Contains(t, []string{"c", "d"}, s.Node)
@@ -36,10 +36,10 @@ func TestPlan_RebalancesOnlyWhenAJobAsksForIt(t *testing.T) {
 	assert.Greater(t, out.Jobs[0].RemainingItems, uint64(30), "all is known before it is done")
 
 	braked(&i)
-	assert.Empty(t, replication.Plan(i).Steps, "not in a storm")
+	assert.Empty(t, replication.Plan(ranked(i)).Steps, "not in a storm")
 	i.Brake = false
 	i.Jobs[0].State = messages.JobState_PAUSED
-	out = replication.Plan(i)
+	out = replication.Plan(ranked(i))
 	assert.Empty(t, out.Steps)
 	assert.Greater(t, out.Jobs[0].RemainingItems, uint64(30))
 }
@@ -114,7 +114,7 @@ func TestPlan_MovesOnlyWhatHelps(t *testing.T) {
 		if c.name == "not from a flash disk to one that turns, unless it is rebuildable" {
 			i.Tiers = []*messages.TierRow{{Tier: 1, Copies: 1}}
 		}
-		assert.Equal(t, append([]string{}, c.want...), say(replication.Plan(i).Steps), c.name)
+		assert.Equal(t, append([]string{}, c.want...), say(replication.Plan(ranked(i)).Steps), c.name)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestWantsRebalance_WhenTheFullestAndTheEmptiestAreFarApart(t *testing.T) {
 		}(), false},
 		{"a storm", func() replication.Input { i := auto(fullAndEmpty()); braked(&i); return i }(), false},
 	} {
-		got, cause := replication.WantsRebalance(c.in)
+		got, cause := replication.WantsRebalance(ranked(c.in))
 		assert.Equal(t, c.want, got, c.name)
 		assert.Equal(t, c.want, cause != "", c.name)
 	}
@@ -155,7 +155,7 @@ func TestWantsRebalance_WhenTheFullestAndTheEmptiestAreFarApart(t *testing.T) {
 func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	i := fullAndEmpty()
 	i.PerWorker, i.Total = 1, 1
-	moves, bytes, blockers := replication.DryRun(i, drain, "a")
+	moves, bytes, blockers := replication.DryRun(ranked(i), drain, "a")
 	assert.Len(t, moves, 40)
 	assert.EqualValues(t, 400*gib, bytes)
 	assert.Empty(t, blockers)
@@ -165,14 +165,14 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	}
 	assert.False(t, i.Workers[0].Draining, "nothing is changed")
 
-	moves, _, _ = replication.DryRun(i, rebalance, "")
+	moves, _, _ = replication.DryRun(ranked(i), rebalance, "")
 	assert.Greater(t, len(moves), 30)
 	i.Workers = i.Workers[:2]
-	moves, _, blockers = replication.DryRun(i, drain, "a")
+	moves, _, blockers = replication.DryRun(ranked(i), drain, "a")
 	assert.Empty(t, moves, "with two workers the other copy is enough")
 	assert.Empty(t, blockers)
 	i.Rows = append(i.Rows, volume(99, "a?", func(r *messages.VolumeRow) { r.State = messages.VolumeState_OPEN }))
-	moves, bytes, blockers = replication.DryRun(i, drain, "a")
+	moves, bytes, blockers = replication.DryRun(ranked(i), drain, "a")
 	assert.NotEmpty(t, blockers)
 	require.Len(t, moves, 1, "what is open is counted too")
 	assert.Equal(t, replication.Move{
@@ -181,10 +181,10 @@ func TestDryRun_TellsAllThatWouldMove(t *testing.T) {
 	}, moves[0])
 	assert.EqualValues(t, gib, bytes)
 	i.Rows[len(i.Rows)-1].Members = volume(98, "a? b?").Members
-	moves, _, blockers = replication.DryRun(i, drain, "a")
+	moves, _, blockers = replication.DryRun(ranked(i), drain, "a")
 	assert.Empty(t, moves, "b has it, and nobody else could take it")
 	assert.NotEmpty(t, blockers, "it is sealed all the same")
-	_, _, blockers = replication.DryRun(i, repair, "a")
+	_, _, blockers = replication.DryRun(ranked(i), repair, "a")
 	assert.NotEmpty(t, blockers)
 }
 
@@ -198,8 +198,8 @@ func TestPlan_ALargeClusterIsPlannedInOneGo(t *testing.T) {
 		i.Rows = append(i.Rows, volume(uint64(id+1), fmt.Sprintf("w%02d w%02d", id%50, (id+1+id/50%49)%50)))
 	}
 	i.Jobs, i.PerWorker, i.Total = jobsOf(running(90, rebalance, "")), 2, 16
-	assert.Len(t, replication.Plan(i).Steps, 16)
+	assert.Len(t, replication.Plan(ranked(i)).Steps, 16)
 	in(unreachable)(&i.Workers[7])
 	i.Jobs = append(i.Jobs, running(91, repair, "w07"))
-	assert.Len(t, replication.Plan(i).Steps, 16)
+	assert.Len(t, replication.Plan(ranked(i)).Steps, 16)
 }

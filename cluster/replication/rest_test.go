@@ -28,8 +28,8 @@ func planWithoutRest(all replication.Input) replication.Output {
 			return row.MemberOn(node) == nil || !rest.AtRest(row)
 		})
 	}
-	got := replication.Plan(due)
-	if want := replication.Plan(all); fmt.Sprint(got) != fmt.Sprint(want) {
+	got := replication.Plan(ranked(due))
+	if want := replication.Plan(ranked(all)); fmt.Sprint(got) != fmt.Sprint(want) {
 		panic(fmt.Sprintf("the volumes at rest change the plan:\n%v\n%v", got, want))
 	}
 	return got

@@ -118,7 +118,7 @@ func sound(nodes ...string) func(*replication.Input) {
 
 // input is a cluster with two copies of tier 2, so three of tier 1.
 func input(workers []replication.Worker, rows ...*messages.VolumeRow) replication.Input {
-	return replication.Input{Rows: rows, Workers: workers, ReplicationFactor: 2, Weights: placement.DefaultWeights()}
+	return replication.Input{Rows: rows, Workers: workers, ReplicationFactor: 2}
 }
 
 // say renders steps as text: "add 7 d REPAIR/a", in order of volume.

@@ -36,7 +36,7 @@ type Input struct {
 	Pins              []*messages.BackupPin
 	Tiers             []*messages.TierRow
 	ReplicationFactor int
-	Weights           placement.Weights
+	Ranking           placement.Ranking  // from the placement actor
 	Jobs              []*messages.JobRow // all active jobs, and those that ended lately
 	Brake             bool               // mass repair is held
 	BrakeReason       string

@@ -104,13 +104,12 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 		if slices.Contains(without, w.Node) {
 			continue
 		}
-		w.Open = p.load[w.Node]
-		if lasting {
-			w.Open, w.IOLoad, w.HasLatency = 0, -1, false
+		if w.Open = p.load[w.Node]; lasting {
+			w.Open = 0
 		}
 		workers = append(workers, w)
 	}
 	return placement.Pick(placement.Request{
-		Tier: t, Copies: p.wanted(t), First: lead, Preference: tier.Preference(p.in.Tiers, t),
-	}, workers, p.in.Weights)
+		Tier: t, Copies: p.wanted(t), First: lead, Stable: lasting,
+	}, workers, p.in.Ranking)
 }

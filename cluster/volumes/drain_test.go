@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
 	"tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -41,14 +40,13 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 		change(&leaves)
 		in := volumes.Input{
 			Rows: []*messages.VolumeRow{old}, Workers: []volumes.Worker{leaves}, PerTier: 1, ReplicationFactor: 2,
-			Weights: placement.DefaultWeights(),
 		}
-		usable, actions, _ := volumes.Plan(in)
+		usable, actions, _ := volumes.Plan(ranked(in))
 		assert.Len(t, usable, 1, "%s: nobody else can take writes", cause)
 		assert.Empty(t, of(3, actions), cause)
 
 		in.Workers = append(in.Workers, worker("n-2"))
-		usable, actions, _ = volumes.Plan(in)
+		usable, actions, _ = volumes.Plan(ranked(in))
 		assert.Len(t, usable, 1, "%s: it stays usable until the next one is open", cause)
 		require.Len(t, of(3, actions), 1, cause)
 		assert.Equal(t, volumes.Create, of(3, actions)[0].Kind)
@@ -56,7 +54,7 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 
 		next, nextReport := singleton(8, "n-2")
 		in.Rows, in.Workers[1] = append(in.Rows, next), worker("n-2", nextReport)
-		usable, actions, _ = volumes.Plan(in)
+		usable, actions, _ = volumes.Plan(ranked(in))
 		require.Len(t, usable, 1, cause)
 		assert.EqualValues(t, 8, usable[0].Volume)
 		require.Len(t, of(3, actions), 1, cause)
@@ -67,10 +65,10 @@ func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWr
 }
 
 func TestPlan_TheTiersRowSaysHowManyCopies(t *testing.T) {
-	_, actions, _ := volumes.Plan(volumes.Input{
+	_, actions, _ := volumes.Plan(ranked(volumes.Input{
 		Workers: []volumes.Worker{worker("n-1"), worker("n-2"), worker("n-3")}, PerTier: 1, ReplicationFactor: 2,
 		Tiers: []*messages.TierRow{{Tier: 3, Copies: 2, DiskPreference: "any"}},
-	})
+	}))
 	require.NotEmpty(t, of(3, actions))
 	for _, a := range of(3, actions) {
 		assert.Len(t, a.Replicas, 2)

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
 	"tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -65,10 +64,10 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 			}
 		}
 	}
-	usable, actions, _ := volumes.Plan(volumes.Input{
-		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2, Weights: placement.DefaultWeights(),
+	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
+		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2,
 		Tiers: c.tiers, Single: c.single, Opening: c.opening,
-	})
+	}))
 	return usable, actions
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/placement"
 	"tiercel/cluster/volumes"
 	"tiercel/messages"
 )
@@ -17,7 +16,7 @@ func unlicensed(
 	rows []*messages.VolumeRow, single map[model.Tier]bool, reports map[string]*messages.VolumeReport,
 ) volumes.Input {
 	in := volumes.Input{
-		Rows: rows, PerTier: 1, ReplicationFactor: 2, Single: single, Weights: placement.DefaultWeights(),
+		Rows: rows, PerTier: 1, ReplicationFactor: 2, Single: single,
 	}
 	for _, node := range []string{"n-1", "n-2", "n-3", "n-4"} {
 		in.Workers = append(in.Workers, worker(node, reports[node]))
@@ -28,7 +27,7 @@ func unlicensed(
 func TestPlan_AVolumeOfATierThatIsNotLicensedHasOneCopy(t *testing.T) {
 	copies := func(single map[model.Tier]bool) map[model.Tier]int {
 		out := make(map[model.Tier]int)
-		_, actions, short := volumes.Plan(unlicensed(nil, single, nil))
+		_, actions, short := volumes.Plan(ranked(unlicensed(nil, single, nil)))
 		require.Empty(t, short)
 		for _, a := range actions {
 			require.Equal(t, volumes.Create, a.Kind)
@@ -47,18 +46,18 @@ func TestPlan_AnOpenVolumeKeepsItsCopiesWhenTheLicenceEndsAndGetsMoreWhenOneCome
 	three := row(func(r *messages.VolumeRow) {
 		r.Members = []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}, {Node: "n-3"}}
 	})
-	usable, actions, _ := volumes.Plan(unlicensed([]*messages.VolumeRow{three},
+	usable, actions, _ := volumes.Plan(ranked(unlicensed([]*messages.VolumeRow{three},
 		map[model.Tier]bool{1: true, 2: true, 3: true},
-		map[string]*messages.VolumeReport{"n-1": writable(), "n-2": writable(), "n-3": writable()}))
+		map[string]*messages.VolumeReport{"n-1": writable(), "n-2": writable(), "n-3": writable()})))
 	require.Len(t, usable, 1)
 	assert.Len(t, usable[0].Replicas, 3)
 	for _, a := range actions {
 		assert.Equal(t, volumes.Create, a.Kind, "nothing is sealed: %+v", a)
 	}
 	alone := map[string]*messages.VolumeReport{"n-1": writable()}
-	usable, _, _ = volumes.Plan(unlicensed([]*messages.VolumeRow{row()}, map[model.Tier]bool{1: true}, alone))
+	usable, _, _ = volumes.Plan(ranked(unlicensed([]*messages.VolumeRow{row()}, map[model.Tier]bool{1: true}, alone)))
 	assert.Len(t, usable, 1, "one copy is enough where there are no more")
-	_, actions, _ = volumes.Plan(unlicensed([]*messages.VolumeRow{row()}, nil, alone))
+	_, actions, _ = volumes.Plan(ranked(unlicensed([]*messages.VolumeRow{row()}, nil, alone)))
 	require.NotEmpty(t, actions)
 	assert.Equal(t, volumes.Seal, actions[0].Kind)
 	assert.Contains(t, actions[0].Cause, "fewer copies than its tier needs")

@@ -6,10 +6,9 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
-	"tiercel/cluster/tier"
 )
 
-// clearlyHigher is the score margin (placement.StableScore) that a worker needs for a volume to move to it: a type of
+// clearlyHigher is the margin of the stable score that a worker needs for a volume to move to it: a type of
 // disk that suits the tier, or 25 % more free space. It is twice placement.SimilarScore, so that a newly opened volume
 // does not move again soon.
 const clearlyHigher = 0.10
@@ -101,5 +100,5 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 }
 
 func (p *planner) stableScore(t model.Tier, w *Worker) float64 {
-	return placement.StableScore(t, tier.Preference(p.in.Tiers, t), &w.Worker, p.in.Weights)
+	return p.in.Ranking[t][w.Node].GetStableScore()
 }

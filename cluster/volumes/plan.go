@@ -70,7 +70,7 @@ type Input struct {
 	PerTier           int
 	ReplicationFactor int
 	Tiers             []*messages.TierRow
-	Weights           placement.Weights
+	Ranking           placement.Ranking // from the placement actor
 	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
 	// Pending are the members of volumes that are being created at this moment.

@@ -85,7 +85,7 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 				Rows: []*messages.VolumeRow{tc.row}, Fresh: map[uint64]bool{7: tc.fresh},
 				Workers: []volumes.Worker{worker("n-1", tc.report)},
 			}
-			usable, actions, _ := volumes.Plan(in)
+			usable, actions, _ := volumes.Plan(ranked(in))
 			actions = about(7, actions)
 			assert.Empty(t, usable)
 			if assert.Len(t, actions, 1) {
@@ -174,9 +174,9 @@ func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
 		}, false, true, []string{"n-3"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			usable, actions, _ := volumes.Plan(volumes.Input{
+			usable, actions, _ := volumes.Plan(ranked(volumes.Input{
 				Rows: []*messages.VolumeRow{row(three)}, Workers: c.workers, ReplicationFactor: 2,
-			})
+			}))
 			actions = about(7, actions)
 			assert.Equal(t, c.usable, len(usable) == 1)
 			if !c.seal {
@@ -193,10 +193,10 @@ func TestPlan_JudgesAVolumeOfSeveralMembers(t *testing.T) {
 
 func TestPlan_CreatesWhatEachTierLacks(t *testing.T) {
 	in := volumes.Input{
-		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
+		PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1", report(writable))},
 	}
-	usable, actions, short := volumes.Plan(in)
+	usable, actions, short := volumes.Plan(ranked(in))
 	assert.Equal(t, []volumes.Usable{{Volume: 7, Generation: 3, Tier: 1, End: 600, Replicas: []string{"n-1"}}}, usable)
 	assert.Empty(t, short)
 	var tiers []model.Tier
@@ -217,7 +217,7 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 		}
 		return w
 	}
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+	in := volumes.Input{PerTier: 1, ReplicationFactor: 2,
 		Workers: []volumes.Worker{
 			with("n-1", "hdd", "h1", nil), with("n-2", "ssd", "h2", nil), with("n-3", "nvme", "h2", nil),
 			with("n-4", "ssd", "h4", nil),
@@ -226,7 +226,7 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 			with("n-7", "ssd", "h7", func(w *volumes.Worker) { w.State = messages.WorkerState_DEGRADED }),
 			with("n-8", "ssd", "h8", func(w *volumes.Worker) { w.Reached = false }),
 		}}
-	_, actions, _ := volumes.Plan(in)
+	_, actions, _ := volumes.Plan(ranked(in))
 	chosen := map[model.Tier][]string{}
 	for _, a := range actions {
 		if chosen[a.Tier] == nil {
@@ -242,40 +242,40 @@ func TestPlan_ChoosesEligibleWorkersOnHostsOfTheirOwn(t *testing.T) {
 
 func TestPlan_TierOneNeedsTwoCopiesWhereThereAreTwoWorkers(t *testing.T) {
 	in := volumes.Input{
-		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+		PerTier: 1, ReplicationFactor: 2,
 		Workers: []volumes.Worker{worker("n-1"), worker("n-2")},
 	}
 	in.Workers[1].Suspect = "its link broke"
-	_, actions, short := volumes.Plan(in)
+	_, actions, short := volumes.Plan(ranked(in))
 	assert.Contains(t, short[model.TierCritical], "needs workers on 2 separate hosts")
 	for _, a := range actions {
 		assert.NotEqual(t, model.TierCritical, a.Tier)
 	}
 	in.Workers[1].State = messages.WorkerState_LEFT
-	_, _, short = volumes.Plan(in)
+	_, _, short = volumes.Plan(ranked(in))
 	assert.Empty(t, short, "who has left does not count")
 }
 
 func TestPlan_CountsAVolumeThatIsBeingOpenedAndLeavesItAlone(t *testing.T) {
-	in := volumes.Input{Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2,
+	in := volumes.Input{PerTier: 1, ReplicationFactor: 2,
 		Pending: map[model.Tier][][]string{2: {{"n-1"}, {"n-2"}}, 3: {{"n-1"}}}, Rows: []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1")}, Opening: map[uint64]bool{7: true},
 	}
-	usable, actions, _ := volumes.Plan(in)
+	usable, actions, _ := volumes.Plan(ranked(in))
 	assert.Empty(t, usable)
 	assert.Empty(t, actions, "neither sealed nor made twice")
 	in.Opening = nil
-	_, actions, _ = volumes.Plan(in)
+	_, actions, _ = volumes.Plan(ranked(in))
 	assert.Len(t, about(7, actions), 1)
 }
 
 func TestPlan_OpensNothingOnAFullDisk(t *testing.T) {
 	in := volumes.Input{
-		Weights: placement.DefaultWeights(), PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
+		PerTier: 1, ReplicationFactor: 2, Rows: []*messages.VolumeRow{row()},
 		Workers: []volumes.Worker{worker("n-1", report())},
 	}
 	in.Workers[0].Writable = 0
-	usable, actions, _ := volumes.Plan(in)
+	usable, actions, _ := volumes.Plan(ranked(in))
 	assert.Empty(t, usable)
 	assert.Empty(t, actions)
 }

@@ -46,8 +46,8 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	}
 	r := &messages.ExplainPlacementReply{Header: e.Header, Tier: m.Tier, OpenVolumes: e.Usable, Chosen: e.Chosen}
 	p.learn(ctx, e.Round)
-	scores, cluster := p.scores(ctx.Now(), &messages.ScoreWorkers{Round: e.Round}), status.Cluster
-	weights := rules.WeightsOf(scores)
+	views, cluster := p.views(ctx.Now(), e.Round), status.Cluster
+	weights := rules.WeightsOf(cluster.GetSettings())
 	r.WeightFree, r.WeightDisk, r.WeightLoad, r.WeightLatency =
 		weights.Free, weights.Disk, weights.Load, weights.Latency
 	r.Copies = uint32(license.Of(cluster.GetLicense()).Copies(t,
@@ -63,20 +63,19 @@ func (p *Scorer) onExplain(ctx *runtime.Context, e *messages.ExplainScores) {
 	}
 	var workers []rules.Worker
 	for i, node := range status.WorkerNodes {
-		w := rules.WorkerOf(node, status.Workers[i], scores.Workers[node], cluster)
+		w := rules.WorkerOf(node, status.Workers[i], views[node], cluster)
 		if w.Open = open[node]; m.From != "" {
 			w.Latency, w.HasLatency = p.latencyBetween(m.From, node)
 		}
 		workers = append(workers, w)
 	}
-	req := rules.Request{
-		Tier: t, Bytes: m.Bytes, Copies: int(r.Copies), Preference: tier.Preference(cluster.GetTiers(), t),
-	}
+	req := rules.Request{Tier: t, Bytes: m.Bytes, Copies: int(r.Copies)}
+	ranking := rules.RankingOf(rules.Rank(workers, cluster.GetTiers(), weights))
 	var judged []rules.Evaluation
 	if len(r.Chosen) > 0 {
-		judged = rules.Explain(req, r.Chosen, workers, weights)
+		judged = rules.Explain(req, r.Chosen, workers, ranking)
 	} else {
-		r.Chosen, judged = rules.Pick(req, workers, weights)
+		r.Chosen, judged = rules.Pick(req, workers, ranking)
 	}
 	for _, j := range judged {
 		r.Workers = append(r.Workers, &messages.JudgedWorker{

@@ -72,15 +72,27 @@ func (p *Scorer) learn(ctx *runtime.Context, round *messages.VolumeRound) {
 	}
 }
 
-// scores returns the view of every worker, and the weights.
+// scores returns the view of every worker, and the ranking for each tier.
 func (p *Scorer) scores(now time.Time, m *messages.ScoreWorkers) *messages.ScoreWorkersReply {
-	w := rules.WeightsOf(p.round.Status.Cluster.GetSettings())
-	r := &messages.ScoreWorkersReply{
-		Request: m.Request, Workers: make(map[string]*messages.WorkerView, len(p.disks)),
-		WeightFree: w.Free, WeightDisk: w.Disk, WeightLoad: w.Load, WeightLatency: w.Latency,
+	status := p.round.Status
+	r := &messages.ScoreWorkersReply{Request: m.Request, Workers: p.views(now, m.Round)}
+	workers := make([]rules.Worker, 0, len(r.Workers))
+	for _, node := range slices.Sorted(maps.Keys(r.Workers)) {
+		row := &messages.WorkerRow{DiskType: r.Workers[node].Report.GetDiskType()} // if it joined after the round
+		if i, ok := slices.BinarySearch(status.WorkerNodes, node); ok {
+			row = status.Workers[i]
+		}
+		workers = append(workers, rules.WorkerOf(node, row, r.Workers[node], status.Cluster))
 	}
-	nodes := m.Round.GetStatus().GetWorkerNodes()
-	if m.Round == nil {
+	r.Rankings = rules.Rank(workers, status.Cluster.GetTiers(), rules.WeightsOf(status.Cluster.GetSettings()))
+	return r
+}
+
+// views returns what is known of each worker, by node. round may be nil.
+func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*messages.WorkerView {
+	views := make(map[string]*messages.WorkerView, len(p.disks))
+	nodes := round.GetStatus().GetWorkerNodes()
+	if round == nil {
 		nodes = slices.Sorted(maps.Keys(p.disks)) // includes workers that have joined since the last round
 	}
 	for _, node := range nodes {
@@ -88,13 +100,13 @@ func (p *Scorer) scores(now time.Time, m *messages.ScoreWorkers) *messages.Score
 		if d := p.disks[node]; d != nil {
 			v.Report, v.ReportAgeMicros, v.Reached = d.Report, now.Sub(d.At).Microseconds(), d.Present(now)
 		}
-		if m.Round != nil {
-			seen := m.Round.Reached[node]
+		if round != nil {
+			seen := round.Reached[node]
 			v.Reached, v.GrantedBytes, v.Suspect = seen != nil, seen.GetGrantedBytes(), p.suspects.Reason(node)
 		}
-		r.Workers[node] = v
+		views[node] = v
 	}
-	return r
+	return views
 }
 
 // onSuspect keeps a worker from new volumes for a while (docs/design.md "Suspicion").

@@ -241,7 +241,7 @@ func (r *Repair) input(ctx *runtime.Context) replication.Input {
 		Rows: r.due, AtRest: r.rest.ByTier, AtRestOn: r.view.AtRestOn,
 		Tiers: r.status.Cluster.Tiers, Pins: r.status.Cluster.Pins,
 		ReplicationFactor: int(r.status.Cluster.ReplicationFactor),
-		Weights:           placement.WeightsOf(r.scores), Jobs: r.remembered(now),
+		Ranking:           placement.RankingOf(r.scores.GetRankings()), Jobs: r.remembered(now),
 		Settings: r.status.Cluster.Settings,
 		Brake:    r.status.Cluster.GetBrake().GetEngaged(), BrakeReason: r.status.Cluster.GetBrake().GetReason(),
 		Settling: make(map[replication.Copy]bool, len(r.copies)), Failed: make(map[replication.Copy]string),

@@ -188,7 +188,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
 		Pending: k.pendingVolumes(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
-		Weights: placement.WeightsOf(scores),
+		Ranking: placement.RankingOf(scores.Rankings),
 	})
 	before := k.last
 	k.last, k.Newest = r, r.collected

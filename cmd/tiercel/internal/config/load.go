@@ -55,7 +55,8 @@ func rejectDiscovery(layers []layer) (problems Problems) {
 		for _, l := range layers {
 			if l.values.Exists(name) {
 				problems = append(problems, fmt.Errorf("%s (%s): discovery was removed; use DNS names in --join, "+
-					"such as --join tiercel.example.com:8892. A name may stand for several nodes", name, l.source(name)))
+					"such as --join tiercel.example.com:8892. A name may stand for several nodes",
+					name, l.source(name)))
 			}
 		}
 	}

@@ -1,0 +1,134 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// Weights of the four terms; they sum to 1.
+type Weights struct{ Free, Disk, Load, Latency float64 }
+
+// DefaultWeights are those of docs/design.md "Placement".
+func DefaultWeights() Weights { return Weights{Free: 0.40, Disk: 0.30, Load: 0.20, Latency: 0.10} }
+
+// Check returns an error unless each weight is in 0..1 and they sum to 1.
+func (w Weights) Check() error {
+	sum := 0.0
+	for _, share := range [...]float64{w.Free, w.Disk, w.Load, w.Latency} {
+		if !(share >= 0 && share <= 1) {
+			return model.Errorf(model.CodeInvalidArgument, "placement weights", "each weight must be between 0 and 1")
+		}
+		sum += share
+	}
+	if sum < 0.999 || sum > 1.001 {
+		return model.Errorf(model.CodeInvalidArgument, "placement weights",
+			"the weights sum to %.3f; they must sum to 1", sum)
+	}
+	return nil
+}
+
+// WeightsOf returns the weights in the settings, or the default ones if those are invalid.
+func WeightsOf(s *messages.Settings) Weights {
+	w := Weights{
+		Free: s.GetWeightFree(), Disk: s.GetWeightDisk(), Load: s.GetWeightLoad(), Latency: s.GetWeightLatency(),
+	}
+	if w.Check() != nil {
+		return DefaultWeights()
+	}
+	return w
+}
+
+const (
+	// unknown stands for a term that was never measured.
+	unknown = 0.5
+	// farAway is the latency from which on the term is 0.
+	farAway = 20 * time.Millisecond
+)
+
+// diskMatch is how well a type of disk suits a tier: SSD first for tiers 1 and 2, HDD first for tier 3 (docs/design.md
+// "Tiers"), unless the tier's row specifies a preference.
+func diskMatch(t model.Tier, preference, diskType string) float64 {
+	type match struct{ nvme, ssd, hdd float64 }
+	m := match{1, 0.9, 0}
+	switch t {
+	case model.TierImportant:
+		m = match{1, 0.95, 0.5}
+	case model.TierRebuildable:
+		m = match{0.1, 0.3, 1}
+	}
+	switch preference {
+	case "nvme":
+		m = match{1, 0.5, 0}
+	case "ssd":
+		m = match{1, 1, 0}
+	case "hdd":
+		m = match{0.1, 0.3, 1}
+	case "any":
+		m = match{1, 1, 1}
+	}
+	switch diskType {
+	case "nvme":
+		return m.nvme
+	case "ssd":
+		return m.ssd
+	case "hdd":
+		return m.hdd
+	}
+	return unknown
+}
+
+// score weighs one worker for a tier; preference is a type of disk, any, or empty for the tier's own.
+func score(t model.Tier, preference string, w *Worker, by Weights) *messages.WorkerScore {
+	s := &messages.WorkerScore{
+		Node: w.Node, Disk: diskMatch(t, preference, w.DiskType), Load: unknown, Latency: unknown,
+	}
+	if w.Total > 0 {
+		s.Free, s.CostPerByte = min(1, float64(w.Free)/float64(w.Total)), by.Free/float64(w.Total)
+	}
+	sum := func() float64 { return by.Free*s.Free + by.Disk*s.Disk + by.Load*s.Load + by.Latency*s.Latency }
+	s.StableScore = sum()
+	if w.IOLoad >= 0 {
+		s.Load = 1 - min(1, w.IOLoad)
+	}
+	if w.HasLatency {
+		s.Latency = 1 - min(1, float64(max(0, w.Latency))/float64(farAway))
+	}
+	s.Score = sum()
+	return s
+}
+
+// Rank scores the workers for each tier and orders them, the best first. Only the placement actor calls it.
+func Rank(workers []Worker, tiers []*messages.TierRow, by Weights) (rankings []*messages.TierRanking) {
+	for _, t := range model.Tiers {
+		scores, preference := make([]*messages.WorkerScore, len(workers)), tier.Preference(tiers, t)
+		for i := range workers {
+			scores[i] = score(t, preference, &workers[i], by)
+		}
+		slices.SortFunc(scores, func(a, b *messages.WorkerScore) int {
+			return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Node, b.Node))
+		})
+		rankings = append(rankings, &messages.TierRanking{Tier: uint32(t), Workers: scores})
+	}
+	return rankings
+}
+
+// Ranking is the result of Rank, indexed by tier and node.
+type Ranking map[model.Tier]map[string]*messages.WorkerScore
+
+// RankingOf indexes the rankings in the placement actor's reply.
+func RankingOf(rankings []*messages.TierRanking) Ranking {
+	r := make(Ranking)
+	for _, ranking := range rankings {
+		byNode := make(map[string]*messages.WorkerScore, len(ranking.Workers))
+		for _, s := range ranking.Workers {
+			byNode[s.Node] = s
+		}
+		r[model.Tier(ranking.Tier)] = byNode
+	}
+	return r
+}

@@ -1,0 +1,16 @@
+package replication_test
+
+import (
+	"tiercel/cluster/placement"
+	"tiercel/cluster/replication"
+)
+
+// ranked adds the ranking that the placement actor would return.
+func ranked(in replication.Input) replication.Input {
+	var workers []placement.Worker
+	for _, w := range in.Workers {
+		workers = append(workers, w.Worker)
+	}
+	in.Ranking = placement.RankingOf(placement.Rank(workers, in.Tiers, placement.DefaultWeights()))
+	return in
+}

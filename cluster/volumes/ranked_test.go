@@ -1,0 +1,16 @@
+package volumes_test
+
+import (
+	"tiercel/cluster/placement"
+	"tiercel/cluster/volumes"
+)
+
+// ranked adds the ranking that the placement actor would return.
+func ranked(in volumes.Input) volumes.Input {
+	var workers []placement.Worker
+	for _, w := range in.Workers {
+		workers = append(workers, w.Worker)
+	}
+	in.Ranking = placement.RankingOf(placement.Rank(workers, in.Tiers, placement.DefaultWeights()))
+	return in
+}
