@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,29 +14,59 @@ import (
 	"github.com/asynkron/protoactor-go/remote"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 // Directory is a node's protoactor cluster. Its provider publishes the membership of the log, and its identity lookup
-// resolves the actors of the workers and of the master. It does not gossip and never activates an actor: supervisors
-// start the actors, and Raft decides where the master's run (decision 7). It is safe for concurrent use.
+// finds the member that runs an actor. It never activates an actor: supervisors start the actors, and Raft decides
+// where the master's run (decision 7). It is safe for concurrent use.
 type Directory struct {
 	cluster  *cluster.Cluster
 	provider provider
 	lookup   lookup
 }
 
-// NewDirectory creates the cluster of a node. Call it before the system gets its remote.
+// kinds are the actors that other nodes address.
+var kinds = []string{
+	messages.NodePath, messages.MemberPath, messages.LogPath, messages.CatalogPath, messages.WorkerPath,
+	messages.GatewayPath, messages.HistoryPath, messages.CoordinatorPath, messages.MembershipPath, messages.RepairPath,
+	messages.CompactionPath, messages.QuotasPath, messages.ArchivePath,
+}
+
+// NewDirectory creates the cluster of a node. A node with a network then calls Start.
 func NewDirectory(self model.NodeID, system *actor.ActorSystem, tree *Tree) *Directory {
 	d := &Directory{lookup: lookup{self: self, tree: tree}}
-	config := &remote.Config{}
-	c := cluster.New(system, cluster.Configure("tiercel", &d.provider, &d.lookup, config))
-	// These are the steps of StartMember, except those that listen, gossip and sleep. The cluster needs a remote only
-	// for its list of blocked members.
-	c.Remote, c.IdentityLookup = remote.NewRemote(system, config), &d.lookup
-	d.lookup.Setup(c, nil, false)
-	_ = d.provider.StartMember(c) // never fails
-	d.cluster = c
+	d.provider.members = make(map[model.NodeID]member)
+	d.lookup.master.Store(new(model.NodeID))
+	config := cluster.Configure("tiercel", &d.provider, &d.lookup, &remote.Config{})
+	config.GossipInterval = math.MaxInt64 // no round before Start has stopped gossip
+	for _, kind := range kinds {
+		config.Kinds[kind] = &cluster.Kind{Kind: kind} // without props, so the cluster cannot start a second instance
+	}
+	strategy := byNode{} // one for all kinds, because every node can run each of them
+	config.MemberStrategyBuilder = func(*cluster.Cluster, string) cluster.MemberStrategy { return strategy }
+	c := cluster.New(system, config)
+	c.Remote, c.IdentityLookup = remote.NewRemote(system, config.RemoteConfig), &d.lookup
+	d.cluster, d.provider.cluster, d.lookup.cluster = c, c, c
 	return d
+}
+
+// Start starts the cluster as a member, before any actor runs. It passes the listening remote to started, and returns
+// a second later, because protoactor sleeps. It panics if it cannot listen.
+func (d *Directory) Start(config *remote.Config, started func(*remote.Remote)) {
+	c, idle := d.cluster, d.cluster.Remote
+	d.provider.started = func() {
+		c.Gossip.Shutdown() // it would block silent members permanently
+		// The member list records departed members in the block list of c.Remote. A listening remote reads its block
+		// list without a lock and rejects connections by it, so the two must not share one.
+		listening := c.Remote
+		c.Remote = idle
+		d.provider.set(d.lookup.self, Place{Address: c.ActorSystem.Address(), Incarnation: math.MaxUint64})
+		d.provider.publish()
+		started(listening)
+	}
+	c.Config.RemoteConfig = config
+	c.StartMember()
 }
 
 // Peer implements Runtime.
@@ -46,7 +77,7 @@ func (d *Directory) Peer(node model.NodeID, path string) *actor.PID {
 
 // PeerAt implements Runtime.
 func (d *Directory) PeerAt(address, path string) *actor.PID {
-	if address != d.lookup.system.Address() {
+	if address != d.cluster.ActorSystem.Address() {
 		path = d.lookup.tree.wirePath(path)
 	}
 	return actor.NewPID(address, path)
@@ -64,13 +95,14 @@ func (d *Directory) SetMaster(node model.NodeID) { d.lookup.master.Store(&node) 
 // AddressOf returns the address of another node, or "" if it is unknown.
 func (d *Directory) AddressOf(node model.NodeID) string {
 	d.provider.publish()
-	return (*d.lookup.addresses.Load())[node]
+	return d.lookup.addressOf(node, messages.NodePath)
 }
 
 // provider is a cluster.ClusterProvider. A member is a node at one address. Protoactor blocks a member that has left
 // permanently, so a member leaves only when its node has moved. A node that is paused or down stays a member.
 type provider struct {
 	changed atomic.Bool
+	started func()
 
 	mu      sync.Mutex
 	cluster *cluster.Cluster
@@ -84,8 +116,8 @@ type member struct {
 }
 
 // StartMember implements cluster.ClusterProvider.
-func (p *provider) StartMember(c *cluster.Cluster) error {
-	p.cluster, p.members = c, make(map[model.NodeID]member)
+func (p *provider) StartMember(*cluster.Cluster) error {
+	p.started()
 	return nil
 }
 
@@ -104,7 +136,9 @@ func (p *provider) set(node model.NodeID, place Place) {
 	}
 	if place.Address != m.Place.Address {
 		p.joins++ // a node may return to an earlier address, so the id must be new
-		m.Member = &cluster.Member{Id: strconv.Itoa(p.joins) + "/" + string(node), Host: place.Address}
+		m.Member = &cluster.Member{
+			Id: strconv.Itoa(p.joins) + "/" + string(node), Host: place.Address, Kinds: kinds,
+		}
 		if at := strings.LastIndexByte(place.Address, ':'); at >= 0 {
 			if port, err := strconv.ParseUint(place.Address[at+1:], 10, 16); err == nil && port > 0 {
 				m.Host, m.Port = place.Address[:at], int32(port)
@@ -138,28 +172,22 @@ const masterIdentity = "*master"
 
 // lookup is a cluster.IdentityLookup. The identity is a node's id or masterIdentity, and the kind is an actor's path.
 type lookup struct {
-	self      model.NodeID
-	tree      *Tree
-	system    *actor.ActorSystem
-	master    atomic.Pointer[model.NodeID]
-	addresses atomic.Pointer[map[model.NodeID]string] // of the latest topology
+	self    model.NodeID
+	tree    *Tree
+	cluster *cluster.Cluster
+	master  atomic.Pointer[model.NodeID]
 }
 
 // Setup implements cluster.IdentityLookup.
-func (l *lookup) Setup(c *cluster.Cluster, _ []string, _ bool) {
-	l.system = c.ActorSystem
-	l.master.Store(new(model.NodeID))
-	l.addresses.Store(&map[model.NodeID]string{})
-	l.system.EventStream.Subscribe(func(event any) {
-		if topology, ok := event.(*cluster.ClusterTopology); ok {
-			addresses := make(map[model.NodeID]string, len(topology.Members))
-			for _, m := range topology.Members {
-				_, node, _ := strings.Cut(m.Id, "/")
-				addresses[model.NodeID(node)] = strings.TrimSuffix(m.Address(), ":0") // simulated ones have no port
-			}
-			l.addresses.Store(&addresses)
-		}
-	})
+func (*lookup) Setup(*cluster.Cluster, []string, bool) {}
+
+// addressOf returns the address of the member that runs an actor, or "". Actors that are no kind themselves, such as
+// volumes, run where their node's root does.
+func (l *lookup) addressOf(node model.NodeID, path string) string {
+	if l.cluster.Config.Kinds[path] == nil {
+		path = messages.NodePath
+	}
+	return l.cluster.MemberList.GetActivatorMember(path, string(node))
 }
 
 // Get implements cluster.IdentityLookup. The PID of an unknown node has no address.
@@ -169,9 +197,9 @@ func (l *lookup) Get(id *cluster.ClusterIdentity) *actor.PID {
 		node = *l.master.Load()
 	}
 	if node == l.self {
-		return l.system.NewLocalPID(id.Kind)
+		return l.cluster.ActorSystem.NewLocalPID(id.Kind)
 	}
-	return PeerPID(node, (*l.addresses.Load())[node], l.tree.wirePath(id.Kind))
+	return PeerPID(node, l.addressOf(node, id.Kind), l.tree.wirePath(id.Kind))
 }
 
 // RemovePid implements cluster.IdentityLookup. Nothing is cached.

@@ -2,6 +2,7 @@ package runtime
 
 import (
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/asynkron/protoactor-go/cluster"
 	"github.com/asynkron/protoactor-go/eventstream"
 )
 
@@ -25,6 +26,8 @@ func TakeOver(system *actor.ActorSystem, counters *Counters, onDeadLetter func(*
 			counters.StaleResults.Add(1)
 		case actor.SystemMessage:
 			// To an actor that ended a moment ago: nothing is lost.
+		case *cluster.ClusterTopology:
+			// To the gossip actor, which is stopped.
 		default:
 			counters.DeadLetters.Add(1)
 			if onDeadLetter != nil && dead.Sender != nil {

@@ -17,8 +17,8 @@ import (
 	"tiercel/cluster/model"
 )
 
-// startRemote binds the RPC address and starts to accept peers.
-func (n *Node) startRemote() (err error) {
+// startMember starts the node as a member of protoactor's cluster, which binds the RPC address.
+func (n *Node) startMember() error {
 	host, port, err := splitAddress(n.config.RPC)
 	if err != nil {
 		return err
@@ -37,15 +37,22 @@ func (n *Node) startRemote() (err error) {
 	}
 	config := remote.Configure(host, port, options...)
 	config.MaxRetryCount = 1
-	n.remote = remote.NewRemote(n.system, config)
-	defer func() {
-		if r := recover(); r != nil {
-			err = model.Errorf(model.CodeUnavailable, "start node",
-				"the RPC address %s cannot be used: %s; free it or choose another", n.config.RPC, lastOf(fmt.Sprint(r)))
-		}
+	started := make(chan error, 1)
+	go func() { // the node does not wait for the sleep at the end of Start
+		defer func() {
+			if r := recover(); r != nil {
+				started <- model.Errorf(model.CodeUnavailable, "start node",
+					"the RPC address %s cannot be used: %s; free it or choose another",
+					n.config.RPC, lastOf(fmt.Sprint(r)))
+			}
+		}()
+		n.Start(config, func(listening *remote.Remote) {
+			n.remote = listening
+			started <- nil
+		})
 	}()
-	n.remote.Start()
-	return nil
+	defer close(n.started)
+	return <-started
 }
 
 // lastOf returns the last part of a wrapped error's text, which is the root cause.
@@ -73,6 +80,7 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
 		grpc.StreamInterceptor(
 			func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+				<-n.started // a peer's watch would be answered through n.remote
 				return handler(srv, &inStream{stream, n})
 			}),
 	}
@@ -179,7 +187,7 @@ func (n *Node) screenOne(b *remote.MessageBatch, e *remote.MessageEnvelope) (del
 func infrastructure(path string) bool {
 	first, _, _ := strings.Cut(path, "/")
 	switch first {
-	case "activator", "EndpointSupervisor", "eventstream", "deadletter":
+	case "activator", "EndpointSupervisor", "eventstream", "deadletter", "gossip":
 		return true
 	}
 	return strings.HasPrefix(first, "guardian$") || strings.HasPrefix(first, "$") || strings.HasPrefix(first, "Remote$")

@@ -88,6 +88,13 @@ func TestInbound_HostileFramesAreRefusedAndTheNodeLives(t *testing.T) {
 			&remote.MessageEnvelope{MessageData: good}},
 		{"in the node's own name", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "sink"),
 			&remote.MessageEnvelope{Sender: 1, MessageData: good}},
+		{"gossip", []string{"cluster.GossipRequest"}, actor.NewPID(n.Address(), "gossip"), &remote.MessageEnvelope{}},
+		{"to the gossip actor", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "gossip"),
+			&remote.MessageEnvelope{MessageData: good}},
+		{"to pubsub", []string{"tiercel.v1.Envelope"}, actor.NewPID(n.Address(), "$pubsub-delivery"),
+			&remote.MessageEnvelope{MessageData: good}},
+		{"a forged topology", []string{"cluster.ClusterTopology"}, actor.NewPID(n.Address(), "eventstream"),
+			&remote.MessageEnvelope{}},
 		{"to the activator", []string{"remote.ActorPidRequest"}, actor.NewPID(n.Address(), "activator"),
 			&remote.MessageEnvelope{}},
 	}

@@ -38,6 +38,7 @@ type Node struct {
 	incarnations sync.Map // model.NodeID to *atomic.Uint64: the highest incarnation
 
 	remote     *remote.Remote // nil: no network
+	started    chan struct{}  // closed once remote is set
 	links      sync.Map       // address to *link
 	queueLimit int64          // bytes that may wait for one peer
 	names      sync.Map       // host:port to *dnsName
@@ -64,6 +65,7 @@ func New(config Config) (*Node, error) {
 		config:     config,
 		log:        config.Log.With(slog.String("node", string(config.Node))),
 		offloads:   newOffloads(),
+		started:    make(chan struct{}),
 		queueLimit: maxQueuedBytes,
 		lookupHost: net.DefaultResolver.LookupHost,
 	}
@@ -84,7 +86,7 @@ func New(config Config) (*Node, error) {
 	// This resolver comes first and handles every address, so remote's own resolver is never used.
 	n.system.ProcessRegistry.RegisterAddressResolver(n.resolve)
 	if config.RPC != "" {
-		if err := n.startRemote(); err != nil {
+		if err := n.startMember(); err != nil {
 			n.system.Shutdown()
 			return nil, err
 		}

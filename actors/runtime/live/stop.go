@@ -67,7 +67,7 @@ func (n *Node) stopActor(ctx context.Context, number int, pid *actor.PID) error 
 	}
 }
 
-// stopRemote ends every connection and the listener.
+// stopRemote ends every connection and the listener. The cluster's own Shutdown would add only a sleep of 2 s.
 func (n *Node) stopRemote() {
 	n.silent.Store(true)
 	if n.remote == nil {
