@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/restored"
 	"tiercel/messages"
 )
 
@@ -43,7 +44,7 @@ func TestLog_ACommittedEntryThatNoVoterInContactHasIsAwaitedAndThenGivenUp(t *te
 		clear(r.meant) // what is given up is replaced
 
 		led := func() bool { return forgetful.leads() || lagging.leads() }
-		require.False(t, r.world.RunUntil(led, awaitAtLeast-time.Second),
+		require.False(t, r.world.RunUntil(led, restored.AwaitAtLeast-time.Second),
 			"seed %d: somebody leads without what was committed, and nobody waited", seed)
 		require.NotNil(t, lagging.why, "seed %d", seed)
 		assert.Contains(t, lagging.why.Reason, "probably on "+knows.name+"; start it", "seed %d", seed)

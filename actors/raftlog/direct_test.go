@@ -23,7 +23,7 @@ func TestDirect_TheIndexIsTheCommitUntilTheLogEnds(t *testing.T) {
 		receive(nil)
 		receive(&actor.Restarting{})
 		receive(&actor.Stopping{})
-		l.history.givingUp = true
+		l.givingUp = true
 		receive(nil)
 	})
 	require.Equal(t, []uint64{9, 0, 0, 0}, offered, "leading, restarting, stopping, giving up")

@@ -17,5 +17,6 @@
 //
 // Read first: log.go (messages), ready.go (from Raft to disk and network), deliver.go (to the catalog), open.go
 // (start), peers.go (network), followers.go (those that are far behind), silence.go (which voter campaigns when),
-// members.go (voters). history.go and awaited.go handle disks that were restored from an older state.
+// members.go (voters). history.go, awaited.go, compare.go, terms.go and lone_voter.go carry out the rules of
+// cluster/restored for disks that were restored from an older state.
 package raftlog

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/restored"
 	"tiercel/messages"
 )
 
@@ -87,7 +88,7 @@ func TestLog_AVoterThatHasForgottenSomethingKeepsOutOfElectionsForAWhile(t *test
 		forgetful.say(other.id, func(m *messages.RaftMessages) {
 			m.Messages, m.Remembered = nil, forgetful.wal.Last()+1
 		})
-		r.world.Run(abstainIntervals*interval - rigTick)
+		r.world.Run(restored.AbstainIntervals*interval - rigTick)
 		for _, m := range []*member{forgetful, other} {
 			assert.False(t, m.leading.GetLeading(),
 				"seed %d: %s was elected with the vote of one that has forgotten something", seed, m.name)

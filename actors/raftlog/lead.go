@@ -19,7 +19,7 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	}
 	term := l.node.BasicStatus().GetTerm()
 	if s.Lead != raft.None {
-		l.history.hadLeader, l.history.leaderTerm = true, term
+		l.history.SawLeader(term)
 	}
 	leading := s.RaftState == raft.StateLeader
 	if leading == l.leading && s.Lead == l.leader && term == l.term {
@@ -27,7 +27,7 @@ func (l *Log) updateLeader(ctx *runtime.Context, s *raft.SoftState) {
 	}
 	if leading && !l.leading {
 		// A quorum has just voted for this node, so all voters count as heard now.
-		clear(l.history.leaving) // members that still want to give up their log report it again
+		l.history.Elected()
 		for _, id := range slices.Concat(l.conf.GetVoters(), l.conf.GetVotersOutgoing()) {
 			l.peers.lastSeen[id] = ctx.Now()
 		}

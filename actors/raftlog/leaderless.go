@@ -73,8 +73,8 @@ func (l *Log) leaderlessWindow() time.Duration {
 // leaderlessReason returns what keeps the voters from electing a leader, for people. It returns "" if enough voters are
 // in contact, so that one will be elected.
 func (l *Log) leaderlessReason(now time.Time) string {
-	if l.loneVoter.on {
-		return l.loneVoterReason()
+	if l.loneVoter.Waiting() {
+		return l.loneVoter.Reason(l.conf, l.peers.nodes)
 	}
 	if l.isStandby() {
 		return "the master is silent, and no other node votes; start it, or, if it is permanently lost, " +
@@ -84,7 +84,7 @@ func (l *Log) leaderlessReason(now time.Time) string {
 		return id == l.cfg.RaftID || now.Sub(l.peers.lastSeen[id]) < l.leaderlessWindow()
 	}
 	if logconf.Quorum(l.conf, heard) {
-		return l.history.awaited.reason
+		return l.history.AwaitReason()
 	}
 	var missing []string
 	for _, id := range l.conf.Voters {

@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
+	"tiercel/cluster/restored"
 	"tiercel/messages"
 	"tiercel/store/datadir"
 	"tiercel/store/wal"
@@ -101,14 +102,16 @@ type Log struct {
 	previous        uint64       // index of the snapshot before the newest
 	snapshotWaiters []*actor.PID // get the outcome of the next snapshot
 
-	tickDue    time.Time // when the next tick should come; zero before the first
-	peers      peers
-	history    history
-	leaderless leaderless
-	silence    silence
-	loneVoter  loneVoter
-	install    *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
-	standby    standbyState    // as last reported to the coordinator
+	tickDue     time.Time // when the next tick should come; zero before the first
+	peers       peers
+	history     *restored.History
+	helloSentAt time.Time
+	givingUp    bool // the log is being given up: no more messages under this Raft id
+	leaderless  leaderless
+	silence     silence
+	loneVoter   restored.LoneVoter
+	install     *raftpb.Message // the leader's snapshot that the catalog is fetching, or nil
+	standby     standbyState    // as last reported to the coordinator
 
 	succession succession
 }
@@ -122,7 +125,7 @@ type heldRead struct {
 func New(cfg Config) *Log {
 	return &Log{
 		cfg: cfg, reads: make(map[uint64]heldRead), conf: &raftpb.ConfState{}, peers: newPeers(), silence: newSilence(),
-		history: newHistory(),
+		history: restored.New(cfg.RaftID, time.Duration(cfg.HeartbeatTicks)*cfg.Tick),
 	}
 }
 
@@ -137,7 +140,7 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 	// The only voter is its own quorum. Its read index covers the commit index that other nodes may have received,
 	// because they serve reads. That is ahead of l.committed while a change of the voters waits for the disk.
 	switch {
-	case !l.leading || !l.ownTermDone || !l.alone() || l.history.givingUp:
+	case !l.leading || !l.ownTermDone || !l.alone() || l.givingUp:
 		l.directIndex = 0
 	case len(l.conf.GetLearners()) > 0:
 		l.directIndex = max(l.committed, l.state.GetCommit())
@@ -151,7 +154,7 @@ func (l *Log) Receive(ctx *runtime.Context, msg any) {
 
 // handle has one line for each kind of message.
 func (l *Log) handle(ctx *runtime.Context, msg any) {
-	if l.history.givingUp {
+	if l.givingUp {
 		if m, done := msg.(*gaveUp); done {
 			l.onGaveUp(ctx, m)
 		}

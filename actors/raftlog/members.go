@@ -116,7 +116,7 @@ func (l *Log) successor(ctx *runtime.Context) (best uint64) {
 		return math.MaxUint32
 	}
 	for _, id := range l.conf.Voters {
-		if id != l.cfg.RaftID && l.history.leaving[id] == nil && !l.peers.lagging[id] &&
+		if id != l.cfg.RaftID && !l.history.Leaving(id) && !l.peers.lagging[id] &&
 			progress[id].GetRecentlyActive() && progress[id].GetCaughtUp() && (best == 0 || rank(id) < rank(best)) {
 			best = id
 		}
@@ -135,7 +135,7 @@ func (l *Log) transfer(ctx *runtime.Context, to uint64) error {
 		return nil
 	case !slices.Contains(l.conf.Voters, to):
 		return model.Errorf(model.CodeConflict, op, "the node does not vote")
-	case l.history.leaving[to] != nil:
+	case l.history.Leaving(to):
 		return model.Errorf(model.CodeConflict, op,
 			"the disk of the node was restored from an older state; it votes again in a moment, under a new Raft id")
 	case l.peers.lagging[to]:

@@ -75,7 +75,7 @@ func (l *Log) reattach(ctx *runtime.Context, m *messages.CatalogLoaded) {
 	l.attach(m)
 	l.snapshotting = false
 	l.installFailed(ctx, model.Errorf(model.CodeUnavailable, "install snapshot", "the catalog was restarted"))
-	last, _ := l.end()
+	last := l.own().Last
 	if term := l.termAt(m.Applied); !atSnapshot(m) && (m.Applied > last || term != 0 && term != m.AppliedTerm) {
 		l.rebuildIndex(ctx, notInLog(m))
 	}
@@ -272,16 +272,14 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 		return err
 	}
 	l.silence.leaderAt = ctx.Now()
-	l.history.lastAtStart, _ = l.end()
-	l.history.restored, l.history.startedAt, l.history.lossSince =
-		l.cfg.Identity().RestoredDisk, l.committed, ctx.Now()
+	l.history.Start(l.own(), l.cfg.Identity().RestoredDisk, ctx.Now())
 	switch {
 	case !l.alone():
 		return nil
 	case len(l.conf.Learners) == 0:
 		return l.node.Campaign() // without waiting for a timeout
 	}
-	l.loneVoter.begin(ctx.Now(), l.interval())
+	l.loneVoter.Begin(ctx.Now(), l.interval())
 	return nil
 }
 

@@ -120,7 +120,7 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 			continue
 		}
 		if l.compare(ctx, m, &msg) || l.deniesVote(ctx, m.Node, &msg) {
-			if l.history.givingUp {
+			if l.givingUp {
 				return
 			}
 			continue
@@ -142,8 +142,7 @@ func (l *Log) deniesVote(ctx *runtime.Context, node string, m *raftpb.Message) b
 	if t := m.GetType(); t != raftpb.MessageType_MsgVote && t != raftpb.MessageType_MsgPreVote {
 		return false
 	}
-	if end := (logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}); !end.Before(l.history.floor) &&
-		!l.abstains(ctx.Now()) {
+	if l.history.Supports(logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}, ctx.Now()) {
 		return false
 	}
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.LogPath), l.newFrame(ctx, m.GetFrom()))
@@ -163,7 +162,7 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 	l.succession.observe(m, l.term, ctx.Now())
 	switch m.GetType() {
 	case raftpb.MessageType_MsgVote, raftpb.MessageType_MsgPreVote:
-		if m.GetType() == raftpb.MessageType_MsgVote && m.GetTerm() == l.history.leaderTerm {
+		if m.GetType() == raftpb.MessageType_MsgVote && l.history.HadLeader(m.GetTerm()) {
 			return // that term has had its leader, perhaps by a vote that this node has forgotten
 		}
 		l.skipUsedTerms(ctx, m)
@@ -181,7 +180,7 @@ func (l *Log) step(ctx *runtime.Context, m *raftpb.Message) {
 // stepRaft gives Raft a message. Raft's errors only say that a message is outdated or from a node that is no member.
 func (l *Log) stepRaft(m *raftpb.Message) {
 	_ = l.node.Step(m)
-	if l.loneVoter.on {
+	if l.loneVoter.Waiting() {
 		_ = l.node.ForgetLeader() // the sender of missing entries is not a leader
 	}
 }

@@ -89,14 +89,15 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 	if l.ownTermDone && !s.cutOff {
 		l.succession.leaderSeenAt = now
 	}
-	if l.leading || !logconf.Voter(l.conf, l.cfg.RaftID) || l.install != nil || l.ready != nil || l.loneVoter.on {
+	if l.leading || !logconf.Voter(l.conf, l.cfg.RaftID) || l.install != nil || l.ready != nil ||
+		l.loneVoter.Waiting() {
 		if l.leading {
 			s.leaderSeen(now)
 			l.transferLeadIfRestored(ctx)
 		}
 		return
 	}
-	if now.Sub(s.leaderAt) < silentIntervals*l.interval() || l.outOfDate() || l.lacksCommitted() || l.abstains(now) {
+	if now.Sub(s.leaderAt) < silentIntervals*l.interval() || l.outOfDate() || !l.electable(now) {
 		return
 	}
 	if s.campaignAt.IsZero() {
@@ -148,8 +149,7 @@ func (l *Log) checkContact(ctx *runtime.Context) {
 // repeats what was withheld when the contact is back.
 func (l *Log) withheld(ctx *runtime.Context, m *raftpb.Message) bool {
 	t := m.GetType()
-	if (t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgPreVote) &&
-		(l.lacksCommitted() || l.abstains(ctx.Now())) {
+	if (t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgPreVote) && !l.electable(ctx.Now()) {
 		return true // Raft campaigns by itself after a while, but this node must not be elected
 	}
 	return l.leading && l.silence.cutOff && (t == raftpb.MessageType_MsgHeartbeat || t == raftpb.MessageType_MsgApp)

@@ -115,11 +115,10 @@ func (l *Log) onSnapshotInstalled(ctx *runtime.Context, m *messages.SnapshotInst
 		return
 	}
 	if err := m.Error.Err("install snapshot"); err != nil {
-		if m.ReplacedFrom != 0 && l.history.spare {
+		if m.ReplacedFrom != 0 && l.history.Replaced() {
 			l.giveUp(ctx, string(l.peers.nodes[l.install.GetFrom()]), err.Error(), m.ReplacedFrom)
 			return
 		}
-		l.history.replaced = l.history.replaced || m.ReplacedFrom != 0
 		l.installFailed(ctx, err)
 		return
 	}

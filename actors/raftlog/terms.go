@@ -1,49 +1,26 @@
 package raftlog
 
 import (
-	"slices"
-
 	"go.etcd.io/raft/v3/raftpb"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/logconf"
+	"tiercel/cluster/restored"
 	"tiercel/messages"
 )
 
-// maxTermStep bounds how far the first election after a start raises the term.
-const maxTermStep = 1000
-
-// termStep returns by how much the first election after a start raises the term. If all disks were restored from an
-// older state, the next terms were used before, and logs of equal terms would be taken for one.
-func termStep(ctx *runtime.Context) uint64 { return 1 + ctx.Rand()%maxTermStep }
-
-// raiseTerm is called before this node campaigns. If it has heard no leader since its start, it does not know which
-// terms were used, so it skips some.
+// raiseTerm is called before this node campaigns. It skips terms that may have been used.
 func (l *Log) raiseTerm(ctx *runtime.Context) {
-	if l.history.hadLeader {
-		return
-	}
-	for _, id := range slices.Concat(l.conf.Voters, l.conf.Learners) {
-		if id != l.cfg.RaftID {
-			l.history.hadLeader = true
-			l.seeTerm(id, max(l.state.GetTerm(), l.history.floor.Term)+termStep(ctx))
-			return
-		}
+	if used, member := l.history.SkipBeforeCampaign(l.state.GetTerm(), l.conf); member != 0 {
+		l.seeTerm(member, restored.TermAbove(used, ctx.Rand()))
 	}
 }
 
-// skipUsedTerms is called before this node answers a candidate. If its disk was restored, it may have voted in the
-// candidate's term before its start. Unless a leader or all other voters have shown that it has not, it skips some
-// terms. Raft then refuses the candidate, which campaigns again in a later term.
+// skipUsedTerms is called before this node answers a candidate. After a skip, Raft refuses the candidate, which
+// campaigns again in a later term.
 func (l *Log) skipUsedTerms(ctx *runtime.Context, request *raftpb.Message) {
-	mayHaveUsedIt := func(id uint64) bool {
-		term, known := l.history.firstTerms[id]
-		return id != l.cfg.RaftID && id != request.GetFrom() && (!known || term >= request.GetTerm())
-	}
-	if !l.history.hadLeader && request.GetTerm() >= l.state.GetTerm() &&
-		slices.ContainsFunc(slices.Concat(l.conf.Voters, l.conf.VotersOutgoing), mayHaveUsedIt) {
-		l.history.hadLeader = true
-		l.seeTerm(l.cfg.RaftID, request.GetTerm()+termStep(ctx))
+	if l.history.SkipBeforeVote(request, l.state.GetTerm(), l.conf) {
+		l.seeTerm(l.cfg.RaftID, restored.TermAbove(request.GetTerm(), ctx.Rand()))
 	}
 }
 

@@ -55,7 +55,10 @@ func TestTerms_AreSkippedUnlessAllOtherVotersShowThemUnused(t *testing.T) {
 		"it is far ahead of the disk":  {9000, nil, nil, true},
 	} {
 		term := withBareLog(t, func(ctx *runtime.Context, l *Log) {
-			l.history.firstTerms, l.conf.VotersOutgoing = c.heard, c.outgoing
+			l.conf.VotersOutgoing = c.outgoing
+			for id, term := range c.heard {
+				l.history.Learn(&messages.RaftMessages{From: id, Term: term}, logconf.Own{}, l.conf)
+			}
 			l.skipUsedTerms(ctx, &raftpb.Message{From: &l.conf.Voters[1], Term: &c.asked})
 		})
 		require.Equal(t, c.skips, term > c.asked, name)
@@ -64,7 +67,7 @@ func TestTerms_AreSkippedUnlessAllOtherVotersShowThemUnused(t *testing.T) {
 
 func TestTerms_AFirstCampaignIsAboveEveryKnownCommit(t *testing.T) {
 	require.Greater(t, withBareLog(t, func(ctx *runtime.Context, l *Log) {
-		l.history.floor.Term = 9000
+		l.history.Learn(&messages.RaftMessages{From: 2, CommittedTerm: 9000}, logconf.Own{}, l.conf)
 		l.raiseTerm(ctx)
 	}), uint64(9000))
 }

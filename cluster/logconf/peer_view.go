@@ -19,10 +19,12 @@ type Own struct {
 	TermAt func(index uint64) uint64
 }
 
+// End returns the position of the newest entry.
+func (o Own) End() Position { return Position{Term: o.TermAt(o.Last), Index: o.Last} }
+
 // PeerView is a peer's view of the log. It comes with every message.
 type PeerView struct {
-	Term      uint64   // of the sender
-	Committed Position // newest entry that it knows to be committed
+	Term uint64 // of the sender
 	// Confirmed is the newest entry that the receiver has confirmed to the sender, which leads.
 	Confirmed uint64
 	// Remembered is the newest committed entry that the receiver itself has told the sender about.

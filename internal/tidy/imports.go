@@ -32,6 +32,8 @@ var layers = []layer{
 	{dir: "cluster/catalog", may: []string{"cluster/model", "messages", "store/kv/."}, outside: protoOnly},
 	{dir: "cluster/logconf", may: []string{"cluster/model"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
+	{dir: "cluster/restored", may: []string{"cluster/model", "cluster/logconf", "messages"},
+		outside: []string{"go.etcd.io/raft"}},
 	{dir: "cluster/voters", may: []string{"cluster/model", "cluster/election", "messages"}, outside: protoOnly},
 	{dir: "cluster/volumes", may: []string{"cluster/model", "cluster/placement", "cluster/tier", "messages"},
 		outside: protoOnly},

@@ -1,0 +1,77 @@
+package restored
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"tiercel/cluster/logconf"
+)
+
+// Overlaps reports whether m has entries of a new leader that begin below this node's commit index. Raft assumes that
+// the leader has all entries that are committed here, and would confirm them.
+func Overlaps(m *raftpb.Message, own logconf.Own) bool {
+	return m.GetType() == raftpb.MessageType_MsgApp && m.GetTerm() >= own.Term && m.GetIndex() < own.Committed.Index &&
+		m.GetTerm() != own.Committed.Term
+}
+
+// CompareEntries judges a message for which Overlaps is true. spare is true if the leader has released this node.
+func (h *History) CompareEntries(m *raftpb.Message, own logconf.Own, spare bool) Verdict {
+	prev := logconf.Position{Term: m.GetLogTerm(), Index: m.GetIndex()}
+	terms := make([]uint64, 0, len(m.GetEntries()))
+	for _, e := range m.GetEntries() {
+		terms = append(terms, e.GetTerm())
+	}
+	last := prev.Index + uint64(len(terms))
+	switch at := logconf.Contradicts(own, prev, terms); {
+	case at == 0 && last >= own.Committed.Index:
+		return Verdict{} // the leader has all of them
+	case at == 0:
+		return Verdict{Action: Reply, Reply: &raftpb.Message{Index: &last}} // confirm only what the leader has shown
+	case at == prev.Index:
+		hint, term := prev.Index, own.TermAt(prev.Index)
+		for term > prev.Term && hint > 1 {
+			hint--
+			term = own.TermAt(hint)
+		}
+		if term == 0 {
+			term = own.Committed.Term // this node no longer has the entry; its term was not higher
+		}
+		reject := true
+		return Verdict{Action: Reply, Reply: &raftpb.Message{
+			Index: m.Index, Reject: &reject, RejectHint: &hint, LogTerm: &term,
+		}}
+	case !spare:
+		h.replaced = true // the leader learns of it, and says when this node may give up its log
+		return Verdict{Action: Ignore}
+	default:
+		return Verdict{Action: GiveUp, ReplacedFrom: at, Reason: fmt.Sprintf(
+			"entry %d was committed in term %d here, and the cluster has another one of term %d in its place",
+			at, own.TermAt(at), terms[at-prev.Index-1])}
+	}
+}
+
+// SnapshotContradicts reports whether a leader's snapshot ends at an entry that differs from the one committed here.
+func (h *History) SnapshotContradicts(m *raftpb.Message, own logconf.Own, leader string) bool {
+	meta := m.GetSnapshot().GetMetadata()
+	end := logconf.Position{Term: meta.GetTerm(), Index: meta.GetIndex()}
+	if m.GetTerm() < own.Term || logconf.Contradicts(own, end, nil) == 0 {
+		return false
+	}
+	h.replaced, h.replacedBy = true, leader
+	return true
+}
+
+// ReleasedBy returns the leader whose snapshot contradicts this log, once this node may give the log up; else "".
+func (h *History) ReleasedBy() string {
+	if !h.spare {
+		return ""
+	}
+	return h.replacedBy
+}
+
+// Replaced records that the cluster has replaced committed entries, and reports whether the log may be given up now.
+func (h *History) Replaced() bool {
+	h.replaced = true
+	return h.spare
+}
