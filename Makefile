@@ -41,10 +41,8 @@ FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
 STORY_SHARES ?= 6
 PLANTED      ?= $(shell expr $(FRESH_SEED) % 20 + 1)/20
 MAX_BINARY_BYTES := 50000000
-# Newest commit that users have. Its clusters are upgraded to the present one.
-RELEASED    ?= dd358bd9dcb93c55f08e33ec6199647fdb727373
-# Last commit of cluster version 4, which counts shared records once for each reference.
-VERSION_4   ?= d6e1d0b6eb164a2f4b1570e2d127e2c2f9a41a52
+# The last commit of format 1. drill-upgrade copies files from its program.
+OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
 # Packages that run on real threads, where the race detector pays.
 # actors/runtime/live is raced through internal/edge: its own tests start two networked
 # nodes in one process, and protoactor's remote sets gRPC's global logger without a
@@ -232,14 +230,9 @@ kubernetes: build
 manifests:
 	go -C deploy/helm/test test -count=1 -run TestChart_ThePlainManifests -update
 
-# A cluster of the released program is upgraded node by node; its source is in the history.
+# A rolling upgrade to a synthetic next version, and the program of OLD_COMMIT, which needs the git history.
 drill-upgrade:
-	@if git cat-file -e $(RELEASED)^{commit} 2>/dev/null; then \
-		DRILL_RELEASED_COMMIT=$(RELEASED) DRILL_VERSION_4_COMMIT=$(VERSION_4) \
-			go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS); \
-	else \
-		echo "upgrade: NOT RUN, this clone has no history of $(RELEASED)"; \
-	fi
+	DRILL_OLD_COMMIT=$(OLD_COMMIT) go test -count=1 -timeout 20m -tags $(TAGS),upgrade -run TestUpgrade -v $(DRILLS)
 
 # The alert rules against their tests. Then all alerts and panels on a real Prometheus, while a drill hurts its cluster.
 .PHONY: monitoring

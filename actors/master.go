@@ -66,7 +66,7 @@ func (t *tree) coordinator(term uint64, election *messages.Election) runtime.Pro
 			Settings: opt.Settings, License: opt.License,
 		},
 		VolumesOpen: opt.VolumesOpen, HashEvery: opt.HashEvery, ReconcileTick: opt.ReportEvery,
-		MasterInterval: opt.masterInterval(), Archives: opt.ArchiveEvery > 0,
+		MasterInterval: opt.masterInterval(), Archives: opt.ArchiveEvery > 0, Added: opt.Added,
 	}
 	return func() runtime.Actor { return coordinator.New(cfg) }
 }

@@ -59,9 +59,9 @@ type Options struct {
 	Settings           *messages.Settings   // of a new cluster
 	License            *messages.SetLicense // of a new cluster, verified; nil: none, which is the level free
 	LicenseKeys        signed.Keys          // trusted to sign licences
-	// Knows is the newest cluster version of this program: upgrade.Newest, or less for the older nodes of
-	// a simulation.
+	// Knows and Added are upgrade.Newest and upgrade.Added, except in a simulated upgrade.
 	Knows uint32
+	Added upgrade.Additions
 	// DiskBusy returns the disk's total busy time according to the operating system. It may block. If it is nil or
 	// returns false, the write time of the volumes is used instead.
 	DiskBusy func() (time.Duration, bool)
@@ -89,22 +89,14 @@ func DefaultOptions() Options {
 		VolumesOpen: 2, HashEvery: 1024, ReplicationFactor: 2, IdempotencyKeys: 10_000, Worker: &messages.WorkerRow{},
 		HeartbeatInterval: 30 * time.Second, Failover: true, AppendTimeout: 1500 * time.Millisecond,
 		BrakeShare: 0.3, HandOverAfter: 10, ArchiveEvery: 2 * time.Second, Settings: settings.Defaults(),
-		Knows: upgrade.Newest,
+		Knows: upgrade.Newest, Added: upgrade.Added,
 	}
-}
-
-// aliases are the paths that nodes before cluster version 7 use. They can go when no upgrade starts from such a node.
-var aliases = map[string]string{
-	messages.MembershipPath: "node/master/controller", messages.RepairPath: "node/master/foreman",
-	messages.QuotasPath: "node/master/bursar", messages.CompactionPath: "node/master/compactor",
-	messages.ArchivePath: "node/master/archivist",
 }
 
 // Start spawns the tree of a node. The runtime's node and incarnation must be
 // those of data.
 func Start(rt runtime.Runtime, data *Data, opt Options) (*actor.PID, error) {
 	t := tree{rt: rt, data: data, opt: opt, boot: 1}
-	rt.Tree().SetAliases(aliases)
 	if host, ok := rt.(runtime.Host); ok {
 		t.boot = host.Rand() | 1
 	}

@@ -56,13 +56,8 @@ func (c *contender) end() error {
 }
 
 func (c *contender) startNodes(dir string) error {
-	license := "enterprise"
-	// A program from before there were licences takes every tier without one.
-	if procs.IssueLicense(c.path, license, filepath.Join(dir, "license.txt")) != nil {
-		license = procs.Unlicensed
-	}
 	cluster, err := procs.Start(procs.Options{
-		Binary: c.path, Dir: dir, Nodes: c.work.nodes, License: license,
+		Binary: c.path, Dir: dir, Nodes: c.work.nodes,
 		Args: []string{"--disk-type", "ssd", "--log-level", "warn"},
 	})
 	if err != nil {

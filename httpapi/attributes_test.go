@@ -12,7 +12,7 @@ import (
 	"tiercel/httpapi/request"
 )
 
-func TestAttributes_ThatAnOlderProgramHasStoredSetNoOtherHeaders(t *testing.T) {
+func TestAttributes_ThatAreStoredButInvalidSetNoOtherHeaders(t *testing.T) {
 	w, at := inMemory(t, Config{}), "http://tiercel"+request.BasePath
 	_, err := w.gw.Put(t.Context(), &model.PutRequest{
 		Tenant: model.DefaultTenant, Path: "/a", Size: 9, Body: strings.NewReader("some page"),

@@ -146,7 +146,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 			Capacity: []*messages.CapacityReport{
 				{TotalBytes: 10, UsedBytes: 4, FreeBytes: 6, WritableBytes: 6, DiskType: "nvme"},
 			},
-			State: "healthy", Warnings: warning.Other.Each("one copy only"),
+			State: "healthy", Warnings: warning.ChangesRedone.Each("one copy only"),
 		}, nil
 	}
 	assert.JSONEq(t, `{"cluster_id":"c-1","epoch":"2.7","state":"healthy",
@@ -157,7 +157,7 @@ func TestStatus_SaysWhatIsKnown(t *testing.T) {
 	 "files":{"count":3,"logical_bytes":100,"raw_bytes":300},
 	 "replication":{"debt_bytes":{"1":64,"2":0,"3":0},"oldest_debt_seconds":7.5,"pending_operations":2},
 	 "storm_brake":{"engaged":false,"reason":null,"would_move_bytes":0},"license":null,
-"warnings":[{"code":"other","severity":"warning","text":"one copy only","command":""}],
+"warnings":[{"code":"changes_redone","severity":"warning","text":"one copy only","command":""}],
 	 "unknown":["license"]}`, status())
 
 	w.gw.notReady = "the master is offline"

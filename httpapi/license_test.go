@@ -15,7 +15,8 @@ import (
 
 func standardLicense() *messages.LicenseInfo {
 	return &messages.LicenseInfo{
-		Level: "standard", State: "active", MaxWorkers: 2, Workers: 1, Warnings: warning.Other.Each("it ends soon"),
+		Level: "standard", State: "active", MaxWorkers: 2, Workers: 1,
+		Warnings: warning.ChangesRedone.Each("it ends soon"),
 		License: &messages.LicenseRow{
 			Id: "l-1", Customer: "Example", Level: "standard", IssuedUnixMs: 1772600767089,
 			ExpiresUnixMs: 1772700767089, InstalledUnixMs: 1772600768000, Key: "0011", Development: true,

@@ -30,7 +30,7 @@ func withoutMaster(t *testing.T) *world {
 				{Id: 7, Tier: 1, Members: []*messages.VolumeMember{{Node: "n-2", Verified: true}}},
 			},
 			VolumeTotals: &messages.VolumeTotals{ByWorker: []uint64{0, 1}},
-			Warnings:     warning.Other.Each("this node hears 1 of the 3 voters"),
+			Warnings:     warning.ChangesRedone.Each("this node hears 1 of the 3 voters"),
 			Jobs: []*messages.JobRow{
 				{Id: 4, Kind: messages.JobKind_REPAIR, State: messages.JobState_RUNNING},
 				{Id: 5, Kind: messages.JobKind_DRAIN, State: messages.JobState_DONE},

@@ -53,7 +53,7 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 	case *messages.VerifyQuotas:
 		return answered(g.VerifyQuotas(ctx))
 	case *messages.PrepareBackup:
-		if m.Polls && m.Pending < g.backup.polls {
+		if m.Pending < g.backup.polls {
 			return &messages.PrepareBackupReply{Pending: m.Pending + 1}, nil
 		}
 		return answered(g.PrepareBackup(ctx))

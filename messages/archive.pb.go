@@ -343,7 +343,6 @@ func (x *JournalCovers) GetGeneration() uint64 {
 type PrepareBackup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Polls         bool                   `protobuf:"varint,2,opt,name=polls,proto3" json:"polls,omitempty"`     // the sender understands a reply with pending
 	Pending       uint64                 `protobuf:"varint,3,opt,name=pending,proto3" json:"pending,omitempty"` // from the previous reply; 0 in the first request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -384,13 +383,6 @@ func (x *PrepareBackup) GetHeader() *Header {
 		return x.Header
 	}
 	return nil
-}
-
-func (x *PrepareBackup) GetPolls() bool {
-	if x != nil {
-		return x.Polls
-	}
-	return false
 }
 
 func (x *PrepareBackup) GetPending() uint64 {
@@ -968,10 +960,9 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x02 \x01(\x04R\n" +
-	"generation\"\x8f\x01\n" +
+	"generation\"y\n" +
 	"\rPrepareBackup\x12*\n" +
-	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x14\n" +
-	"\x05polls\x18\x02 \x01(\bR\x05polls\x12\x18\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\apending\x18\x03 \x01(\x04R\apending:\"\x92\xf4\x18\x1e\b\x04\x12\x12PrepareBackupReply\x1a\x06backup\"\x95\x02\n" +
 	"\x12PrepareBackupReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -992,7 +983,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\"s\n" +
 	"\x0fDescribeArchive\x12*\n" +
-	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:4\x92\xf4\x180\b\x04\x12\x14DescribeArchiveReply\x1a\x14describe the archive(\x01\"\xa9\x03\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:4\x92\xf4\x180\b\x04\x12\x14DescribeArchiveReply\x1a\x14describe the archive(\x01\"\xa3\x03\n" +
 	"\x14DescribeArchiveReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12)\n" +
@@ -1006,7 +997,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytesJ\x04\b\f\x10\r\"\xa9\x02\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xa9\x02\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +

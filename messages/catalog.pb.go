@@ -244,8 +244,7 @@ type StatReply struct {
 	Unchecked         bool                   `protobuf:"varint,9,opt,name=unchecked,proto3" json:"unchecked,omitempty"`                                          // answered by this node alone, because there is no master
 	CopiesWanted      uint32                 `protobuf:"varint,10,opt,name=copies_wanted,json=copiesWanted,proto3" json:"copies_wanted,omitempty"`               // by the tier's row; 0: by the replication factor
 	Away              []string               `protobuf:"bytes,11,rep,name=away,proto3" json:"away,omitempty"`                                                    // members of these volumes that are unreachable or gone, by the log
-	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`
-	ClusterVersion    uint32                 `protobuf:"varint,13,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"` // if the request has tier_of
+	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`                                 // if the request has tier_of
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -360,13 +359,6 @@ func (x *StatReply) GetAway() []string {
 func (x *StatReply) GetTierOf() uint32 {
 	if x != nil {
 		return x.TierOf
-	}
-	return 0
-}
-
-func (x *StatReply) GetClusterVersion() uint32 {
-	if x != nil {
-		return x.ClusterVersion
 	}
 	return 0
 }
@@ -700,8 +692,8 @@ type ListReply struct {
 	Next        string                 `protobuf:"bytes,5,opt,name=next,proto3" json:"next,omitempty"` // empty: the end
 	Unchecked   bool                   `protobuf:"varint,6,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
 	NextVersion uint64                 `protobuf:"varint,7,opt,name=next_version,json=nextVersion,proto3" json:"next_version,omitempty"` // to pass as after_version
-	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. From
-	// cluster version 5 on it is the whole stamp with the sign bit set, because a clock can show a time twice.
+	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. It is
+	// the whole stamp with the sign bit set, because a clock can show a time twice.
 	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
 	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
@@ -1047,14 +1039,12 @@ func (x *ReadLinkReply) GetAway() []string {
 }
 
 type ClusterStatus struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Without select, the reply has the open volumes, or else all volumes, which only older nodes ask for.
-	OpenVolumesOnly bool             `protobuf:"varint,2,opt,name=open_volumes_only,json=openVolumesOnly,proto3" json:"open_volumes_only,omitempty"`
-	Select          *VolumeSelection `protobuf:"bytes,3,opt,name=select,proto3" json:"select,omitempty"`  // an older master ignores it
-	Events          *EventQuery      `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"` // asks for events instead. An older master ignores it, and has none
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Select        *VolumeSelection       `protobuf:"bytes,3,opt,name=select,proto3" json:"select,omitempty"`  // absent: the open volumes
+	Events        *EventQuery            `protobuf:"bytes,70,opt,name=events,proto3" json:"events,omitempty"` // asks for events instead
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterStatus) Reset() {
@@ -1092,13 +1082,6 @@ func (x *ClusterStatus) GetHeader() *Header {
 		return x.Header
 	}
 	return nil
-}
-
-func (x *ClusterStatus) GetOpenVolumesOnly() bool {
-	if x != nil {
-		return x.OpenVolumesOnly
-	}
-	return false
 }
 
 func (x *ClusterStatus) GetSelect() *VolumeSelection {
@@ -4232,17 +4215,15 @@ func (x *FindExtentsReply) GetNext() string {
 	return ""
 }
 
-// One extent and its owner: a version of a file, or an upload.
+// One extent and its owner: a version of a file, or an upload. In a FindExtentsReply it stands for all references to
+// its record, and names one owner only if a file row has it inline.
 type NamedExtent struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path     string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Version  uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
-	Upload   uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
-	Position uint64                 `protobuf:"varint,5,opt,name=position,proto3" json:"position,omitempty"`
-	Extent   *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
-	// It stands for all references to its record. It has no position, and names one owner if a file row has it inline.
-	Indexed       bool `protobuf:"varint,7,opt,name=indexed,proto3" json:"indexed,omitempty"`
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
+	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
+	Extent        *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4305,25 +4286,11 @@ func (x *NamedExtent) GetUpload() uint64 {
 	return 0
 }
 
-func (x *NamedExtent) GetPosition() uint64 {
-	if x != nil {
-		return x.Position
-	}
-	return 0
-}
-
 func (x *NamedExtent) GetExtent() *Extent {
 	if x != nil {
 		return x.Extent
 	}
 	return nil
-}
-
-func (x *NamedExtent) GetIndexed() bool {
-	if x != nil {
-		return x.Indexed
-	}
-	return false
 }
 
 // Edge -> gateway: the rows of these volumes as a quorum sees them. A volume that is missing from the reply was
@@ -4644,7 +4611,7 @@ type AffectedFile struct {
 	State         ContentState           `protobuf:"varint,5,opt,name=state,proto3,enum=tiercel.v1.ContentState" json:"state,omitempty"` // of the worst piece
 	Volumes       []uint64               `protobuf:"varint,6,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`                   // that hold such pieces, by id
 	Old           bool                   `protobuf:"varint,7,opt,name=old,proto3" json:"old,omitempty"`                                  // an old version, not the current file
-	Tier          uint32                 `protobuf:"varint,8,opt,name=tier,proto3" json:"tier,omitempty"`                                // 0 from a master that runs an older program
+	Tier          uint32                 `protobuf:"varint,8,opt,name=tier,proto3" json:"tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4816,7 +4783,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x05 \x01(\x04R\tversionId\x12\x17\n" +
-	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xe4\x03\n" +
+	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xbb\x03\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -4831,8 +4798,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\rcopies_wanted\x18\n" +
 	" \x01(\rR\fcopiesWanted\x12\x12\n" +
 	"\x04away\x18\v \x03(\tR\x04away\x12\x17\n" +
-	"\atier_of\x18\f \x01(\rR\x06tierOf\x12'\n" +
-	"\x0fcluster_version\x18\r \x01(\rR\x0eclusterVersion\"\xb5\x01\n" +
+	"\atier_of\x18\f \x01(\rR\x06tierOf\"\xb5\x01\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -4912,10 +4878,9 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12(\n" +
 	"\x04page\x18\x03 \x01(\v2\x14.tiercel.v1.LinkPageR\x04page\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\"\xcc\x01\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\"\xa0\x01\n" +
 	"\rClusterStatus\x12*\n" +
-	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
-	"\x11open_volumes_only\x18\x02 \x01(\bR\x0fopenVolumesOnly\x123\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x123\n" +
 	"\x06select\x18\x03 \x01(\v2\x1b.tiercel.v1.VolumeSelectionR\x06select\x12.\n" +
 	"\x06events\x18F \x01(\v2\x16.tiercel.v1.EventQueryR\x06events\"k\n" +
 	"\x0fVolumeSelection\x12\x19\n" +
@@ -4941,7 +4906,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
-	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\x8d\t\n" +
+	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\xfb\b\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -4974,7 +4939,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
 	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
 	"\tevictable\x18? \x01(\bR\tevictable\x12-\n" +
-	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05spaceJ\x04\b\x0f\x10\x10J\x04\b\x10\x10\x11J\x04\b\x13\x10\x14\"X\n" +
+	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\"X\n" +
 	"\aTierUse\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12#\n" +
@@ -5055,9 +5020,9 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x12\n" +
 	"\x04data\x18\x03 \x01(\fR\x04data\x12\x12\n" +
 	"\x04kind\x18\x04 \x01(\rR\x04kind\x12-\n" +
-	"\adecoded\x18\x05 \x01(\v2\x13.tiercel.v1.CommandR\adecoded\"0\n" +
+	"\adecoded\x18\x05 \x01(\v2\x13.tiercel.v1.CommandR\adecoded\"*\n" +
 	"\x0eEntriesApplied\x12\x18\n" +
-	"\aapplied\x18\x01 \x01(\x04R\aappliedJ\x04\b\x02\x10\x03\"\x93\x01\n" +
+	"\aapplied\x18\x01 \x01(\x04R\aapplied\"\x93\x01\n" +
 	"\x0fCommandsApplied\x125\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\x12/\n" +
 	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\x12\x18\n" +
@@ -5169,15 +5134,13 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.tiercel.v1.NamedExtentR\x05found\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"\xcd\x01\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\x97\x01\n" +
 	"\vNamedExtent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
-	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12\x1a\n" +
-	"\bposition\x18\x05 \x01(\x04R\bposition\x12*\n" +
-	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x18\n" +
-	"\aindexed\x18\a \x01(\bR\aindexed\"\x80\x01\n" +
+	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12*\n" +
+	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"\x80\x01\n" +
 	"\x0fDescribeVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12'\n" +

@@ -120,7 +120,6 @@ type Command struct {
 	//	*Command_ChangeMembers
 	//	*Command_MarkDamaged
 	//	*Command_RetireVolume
-	//	*Command_MoveExtents
 	//	*Command_DropVolume
 	//	*Command_CreateJob
 	//	*Command_UpdateJob
@@ -449,15 +448,6 @@ func (x *Command) GetRetireVolume() *RetireVolume {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_RetireVolume); ok {
 			return x.RetireVolume
-		}
-	}
-	return nil
-}
-
-func (x *Command) GetMoveExtents() *MoveExtents {
-	if x != nil {
-		if x, ok := x.Kind.(*Command_MoveExtents); ok {
-			return x.MoveExtents
 		}
 	}
 	return nil
@@ -825,10 +815,6 @@ type Command_RetireVolume struct {
 	RetireVolume *RetireVolume `protobuf:"bytes,41,opt,name=retire_volume,json=retireVolume,proto3,oneof"`
 }
 
-type Command_MoveExtents struct {
-	MoveExtents *MoveExtents `protobuf:"bytes,42,opt,name=move_extents,json=moveExtents,proto3,oneof"`
-}
-
 type Command_DropVolume struct {
 	DropVolume *DropVolume `protobuf:"bytes,43,opt,name=drop_volume,json=dropVolume,proto3,oneof"`
 }
@@ -992,8 +978,6 @@ func (*Command_ChangeMembers) isCommand_Kind() {}
 func (*Command_MarkDamaged) isCommand_Kind() {}
 
 func (*Command_RetireVolume) isCommand_Kind() {}
-
-func (*Command_MoveExtents) isCommand_Kind() {}
 
 func (*Command_DropVolume) isCommand_Kind() {}
 
@@ -1760,7 +1744,7 @@ func (x *MoveFile) GetOverwrite() bool {
 
 // Concatenates files of one tenant into a new file without copying content, and removes the parts. One part may be the
 // file itself, which is a way to change its attributes. If the source in the conditions is the record of a multipart
-// upload, that is removed too (from version 3 on).
+// upload, that is removed too.
 type ComposeFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -2078,10 +2062,8 @@ func (x *ChangeVersion) GetBypassGovernance() bool {
 }
 
 // Does a bounded part of the work that is due by the clock of ExpiryRow. The result's id is not 0 if more may be due.
-// Before version 5, elapsed_ms advances that clock.
 type Expire struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ElapsedMs     uint64                 `protobuf:"varint,1,opt,name=elapsed_ms,json=elapsedMs,proto3" json:"elapsed_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2114,13 +2096,6 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
 	return file_messages_commands_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *Expire) GetElapsedMs() uint64 {
-	if x != nil {
-		return x.ElapsedMs
-	}
-	return 0
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -3530,144 +3505,6 @@ func (x *MoveRecord) GetTo() *Extent {
 	return nil
 }
 
-// The MoveRecord of a catalog without reference rows: each old extent, in a retiring volume, becomes the new one.
-// Compare-and-set on (path, version, position, old extent); the version of the file stays.
-type MoveExtents struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"` // instead of a file: the staged extents of an upload
-	Moves         []*ExtentMove          `protobuf:"bytes,5,rep,name=moves,proto3" json:"moves,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *MoveExtents) Reset() {
-	*x = MoveExtents{}
-	mi := &file_messages_commands_proto_msgTypes[37]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *MoveExtents) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*MoveExtents) ProtoMessage() {}
-
-func (x *MoveExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use MoveExtents.ProtoReflect.Descriptor instead.
-func (*MoveExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
-}
-
-func (x *MoveExtents) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *MoveExtents) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
-func (x *MoveExtents) GetVersion() uint64 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
-func (x *MoveExtents) GetUpload() uint64 {
-	if x != nil {
-		return x.Upload
-	}
-	return 0
-}
-
-func (x *MoveExtents) GetMoves() []*ExtentMove {
-	if x != nil {
-		return x.Moves
-	}
-	return nil
-}
-
-type ExtentMove struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      uint64                 `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"`
-	From          *Extent                `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	To            *Extent                `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ExtentMove) Reset() {
-	*x = ExtentMove{}
-	mi := &file_messages_commands_proto_msgTypes[38]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ExtentMove) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ExtentMove) ProtoMessage() {}
-
-func (x *ExtentMove) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ExtentMove.ProtoReflect.Descriptor instead.
-func (*ExtentMove) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
-}
-
-func (x *ExtentMove) GetPosition() uint64 {
-	if x != nil {
-		return x.Position
-	}
-	return 0
-}
-
-func (x *ExtentMove) GetFrom() *Extent {
-	if x != nil {
-		return x.From
-	}
-	return nil
-}
-
-func (x *ExtentMove) GetTo() *Extent {
-	if x != nil {
-		return x.To
-	}
-	return nil
-}
-
 // Takes a retiring volume out of the catalog; refused (conflict) while any extent refers to it.
 type DropVolume struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3679,7 +3516,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3691,7 +3528,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3704,7 +3541,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -3738,7 +3575,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3587,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3600,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -3833,7 +3670,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +3682,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3858,7 +3695,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -3937,7 +3774,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3949,7 +3786,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3962,7 +3799,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -3998,7 +3835,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4010,7 +3847,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4023,7 +3860,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4060,7 +3897,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +3909,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +3922,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4122,7 +3959,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +3971,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +3984,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4186,7 +4023,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4198,7 +4035,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4211,7 +4048,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4263,7 +4100,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4112,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4125,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4322,7 +4159,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4334,7 +4171,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4347,7 +4184,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4369,7 +4206,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4381,7 +4218,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4394,7 +4231,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4421,7 +4258,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4433,7 +4270,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4446,7 +4283,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4468,7 +4305,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4317,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4330,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4534,7 +4371,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4383,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4396,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4607,7 +4444,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4619,7 +4456,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4632,7 +4469,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4688,7 +4525,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4537,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4550,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4777,7 +4614,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +4626,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +4639,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -4836,7 +4673,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4848,7 +4685,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +4725,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4900,7 +4737,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4935,7 +4772,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xf6\x1c\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xda\x1b\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4944,9 +4781,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tlow_water\x18\x05 \x01(\x04R\blowWater\x12(\n" +
 	"\x10proposed_unix_ms\x18\x06 \x01(\x03R\x0eproposedUnixMs\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x1a\n" +
-	"\breserved\x18\b \x01(\x04R\breserved\x12'\n" +
+	"\breserved\x18\b \x01(\x04R\breserved\x12\x1d\n" +
 	"\n" +
-	"running_ms\x18\t \x01(\x04B\b\xc0\xf3\x18\x05\xc8\xf3\x18\x01R\trunningMs\x125\n" +
+	"running_ms\x18\t \x01(\x04R\trunningMs\x125\n" +
 	"\tbootstrap\x18\x14 \x01(\v2\x15.tiercel.v1.BootstrapH\x00R\tbootstrap\x12<\n" +
 	"\fopen_session\x18\x15 \x01(\v2\x17.tiercel.v1.OpenSessionH\x00R\vopenSession\x120\n" +
 	"\bput_file\x18\x16 \x01(\v2\x13.tiercel.v1.PutFileH\x00R\aputFile\x12?\n" +
@@ -4970,8 +4807,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x10raise_generation\x18& \x01(\v2\x1b.tiercel.v1.RaiseGenerationH\x00R\x0fraiseGeneration\x12B\n" +
 	"\x0echange_members\x18' \x01(\v2\x19.tiercel.v1.ChangeMembersH\x00R\rchangeMembers\x12<\n" +
 	"\fmark_damaged\x18( \x01(\v2\x17.tiercel.v1.MarkDamagedH\x00R\vmarkDamaged\x12?\n" +
-	"\rretire_volume\x18) \x01(\v2\x18.tiercel.v1.RetireVolumeH\x00R\fretireVolume\x12<\n" +
-	"\fmove_extents\x18* \x01(\v2\x17.tiercel.v1.MoveExtentsH\x00R\vmoveExtents\x129\n" +
+	"\rretire_volume\x18) \x01(\v2\x18.tiercel.v1.RetireVolumeH\x00R\fretireVolume\x129\n" +
 	"\vdrop_volume\x18+ \x01(\v2\x16.tiercel.v1.DropVolumeH\x00R\n" +
 	"dropVolume\x126\n" +
 	"\n" +
@@ -4987,29 +4823,29 @@ const file_messages_commands_proto_rawDesc = "" +
 	"setLicense\x12I\n" +
 	"\x11note_license_time\x188 \x01(\v2\x1b.tiercel.v1.NoteLicenseTimeH\x00R\x0fnoteLicenseTime\x123\n" +
 	"\tset_quota\x183 \x01(\v2\x14.tiercel.v1.SetQuotaH\x00R\bsetQuota\x12<\n" +
-	"\fremove_quota\x184 \x01(\v2\x17.tiercel.v1.RemoveQuotaH\x00R\vremoveQuota\x12G\n" +
-	"\x0eset_file_limit\x18\xc8\x01 \x01(\v2\x18.tiercel.v1.SetFileLimitB\x04\xc0\xf3\x18\x06H\x00R\fsetFileLimit\x12E\n" +
+	"\fremove_quota\x184 \x01(\v2\x17.tiercel.v1.RemoveQuotaH\x00R\vremoveQuota\x12A\n" +
+	"\x0eset_file_limit\x18\xc8\x01 \x01(\v2\x18.tiercel.v1.SetFileLimitH\x00R\fsetFileLimit\x12E\n" +
 	"\x0frecover_catalog\x18A \x01(\v2\x1a.tiercel.v1.RecoverCatalogH\x00R\x0erecoverCatalog\x126\n" +
 	"\n" +
 	"adopt_copy\x18B \x01(\v2\x15.tiercel.v1.AdoptCopyH\x00R\tadoptCopy\x12<\n" +
 	"\fadopt_volume\x18C \x01(\v2\x17.tiercel.v1.AdoptVolumeH\x00R\vadoptVolume\x129\n" +
 	"\vkeep_master\x18D \x01(\v2\x16.tiercel.v1.KeepMasterH\x00R\n" +
-	"keepMaster\x12E\n" +
-	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionB\x04\xc0\xf3\x18\x02H\x00R\fraiseVersion\x12B\n" +
-	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileB\x04\xc0\xf3\x18\x02H\x00R\vcomposeFile\x12H\n" +
-	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningB\x04\xc0\xf3\x18\x03H\x00R\rsetVersioning\x12H\n" +
-	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionB\x04\xc0\xf3\x18\x03H\x00R\rchangeVersion\x122\n" +
-	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireB\x04\xc0\xf3\x18\x03H\x00R\x06expire\x12?\n" +
-	"\vchange_link\x18J \x01(\v2\x16.tiercel.v1.ChangeLinkB\x04\xc0\xf3\x18\x03H\x00R\n" +
-	"changeLink\x12B\n" +
-	"\fmark_scanned\x18x \x01(\v2\x17.tiercel.v1.MarkScannedB\x04\xc0\xf3\x18\x05H\x00R\vmarkScanned\x12?\n" +
-	"\vmove_record\x18K \x01(\v2\x16.tiercel.v1.MoveRecordB\x04\xc0\xf3\x18\x05H\x00R\n" +
-	"moveRecord\x12E\n" +
-	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleB\x04\xc0\xf3\x18\x05H\x00R\fsetLifecycle\x12/\n" +
-	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictB\x04\xc0\xf3\x18\x05H\x00R\x05evict\x123\n" +
-	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinB\x04\xc0\xf3\x18\x05H\x00R\x06setPin\x12H\n" +
-	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseB\x04\xc0\xf3\x18\bH\x00R\rchangeRelease\x12H\n" +
-	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryB\x04\xc0\xf3\x18\bH\x00R\rmoveDirectoryB\x06\n" +
+	"keepMaster\x12?\n" +
+	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionH\x00R\fraiseVersion\x12<\n" +
+	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileH\x00R\vcomposeFile\x12B\n" +
+	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\rsetVersioning\x12B\n" +
+	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\rchangeVersion\x12,\n" +
+	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireH\x00R\x06expire\x129\n" +
+	"\vchange_link\x18J \x01(\v2\x16.tiercel.v1.ChangeLinkH\x00R\n" +
+	"changeLink\x12<\n" +
+	"\fmark_scanned\x18x \x01(\v2\x17.tiercel.v1.MarkScannedH\x00R\vmarkScanned\x129\n" +
+	"\vmove_record\x18K \x01(\v2\x16.tiercel.v1.MoveRecordH\x00R\n" +
+	"moveRecord\x12?\n" +
+	"\rset_lifecycle\x18L \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\fsetLifecycle\x12)\n" +
+	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictH\x00R\x05evict\x12-\n" +
+	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinH\x00R\x06setPin\x12B\n" +
+	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\rchangeRelease\x12B\n" +
+	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectoryB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -5023,18 +4859,18 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\alicense\x187 \x01(\v2\x16.tiercel.v1.SetLicenseR\alicense\"C\n" +
 	"\vOpenSession\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
-	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\xb9\x02\n" +
+	"\vincarnation\x18\x02 \x01(\x04R\vincarnation\"\x8b\x02\n" +
 	"\n" +
 	"Conditions\x12$\n" +
 	"\x0emust_not_exist\x18\x01 \x01(\bR\fmustNotExist\x12\x1a\n" +
 	"\bversions\x18\x02 \x03(\x04R\bversions\x12\x1d\n" +
 	"\n" +
-	"must_exist\x18\x03 \x01(\bR\tmustExist\x12 \n" +
-	"\x06source\x18\x04 \x01(\tB\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x06source\x12/\n" +
-	"\x0esource_version\x18\x05 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rsourceVersion\x12+\n" +
-	"\fsame_content\x18\x06 \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vsameContent\x12+\n" +
-	"\fmark_missing\x18\a \x01(\bB\b\xc0\xf3\x18\x03\xc8\xf3\x18\x01R\vmarkMissing\x12\x1d\n" +
-	"\aby_rule\x18\b \x01(\bB\x04\xc0\xf3\x18\x05R\x06byRule\"\x8c\x04\n" +
+	"must_exist\x18\x03 \x01(\bR\tmustExist\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x12%\n" +
+	"\x0esource_version\x18\x05 \x01(\x04R\rsourceVersion\x12!\n" +
+	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12!\n" +
+	"\fmark_missing\x18\a \x01(\bR\vmarkMissing\x12\x17\n" +
+	"\aby_rule\x18\b \x01(\bR\x06byRule\"\x80\x04\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -5050,18 +4886,18 @@ const file_messages_commands_proto_rawDesc = "" +
 	"conditions\x18\t \x01(\v2\x16.tiercel.v1.ConditionsR\n" +
 	"conditions\x12(\n" +
 	"\x10modified_unix_ms\x18\n" +
-	" \x01(\x03R\x0emodifiedUnixMs\x12:\n" +
+	" \x01(\x03R\x0emodifiedUnixMs\x124\n" +
 	"\n" +
-	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\x03R\tlinkStamp\x120\n" +
-	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\x04\xc0\xf3\x18\x06R\x04lock\x1a7\n" +
+	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12*\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd6\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x01\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
-	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x127\n" +
-	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentB\x04\xc0\xf3\x18\x05R\x06shares\x12&\n" +
-	"\tfound_for\x18x \x01(\tB\x04\xc0\xf3\x18\x05H\x00R\bfoundFor\x88\x01\x01B\f\n" +
+	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x121\n" +
+	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x12 \n" +
+	"\tfound_for\x18x \x01(\tH\x00R\bfoundFor\x88\x01\x01B\f\n" +
 	"\n" +
 	"_found_for\"B\n" +
 	"\rSharedContent\x12\x12\n" +
@@ -5090,14 +4926,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe0\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xda\x01\n" +
 	"\rSetVersioning\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
 	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
 	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
-	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\x12.\n" +
-	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleB\x04\xc0\xf3\x18\x06R\x04lock\"\xc1\x04\n" +
+	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\x12(\n" +
+	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xa5\x04\n" +
 	"\rChangeVersion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -5107,26 +4943,24 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tmeta_name\x18\x05 \x01(\tR\bmetaName\x12\x1d\n" +
 	"\n" +
 	"meta_value\x18\x06 \x01(\tR\tmetaValue\x124\n" +
-	"\x05steps\x18\a \x03(\v2\x1e.tiercel.v1.ChangeVersion.StepR\x05steps\x120\n" +
-	"\x04lock\x18\b \x01(\v2\x16.tiercel.v1.ObjectLockB\x04\xc0\xf3\x18\x06R\x04lock\x12)\n" +
-	"\rset_retention\x18\t \x01(\bB\x04\xc0\xf3\x18\x06R\fsetRetention\x125\n" +
+	"\x05steps\x18\a \x03(\v2\x1e.tiercel.v1.ChangeVersion.StepR\x05steps\x12*\n" +
+	"\x04lock\x18\b \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12#\n" +
+	"\rset_retention\x18\t \x01(\bR\fsetRetention\x12+\n" +
 	"\x11bypass_governance\x18\n" +
-	" \x01(\bB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x10bypassGovernance\x1a9\n" +
+	" \x01(\bR\x10bypassGovernance\x1a9\n" +
 	"\x04Step\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x02 \x01(\x04R\tversionId\"j\n" +
+	"version_id\x18\x02 \x01(\x04R\tversionId\"d\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
 	"\x06DELETE\x10\x01\x12\v\n" +
 	"\aRESTORE\x10\x02\x12\f\n" +
 	"\bSET_META\x10\x03\x12\r\n" +
-	"\tROLL_BACK\x10\x04\x12\x12\n" +
-	"\bSET_LOCK\x10\x05\x1a\x04\xd0\xf3\x18\x06\"'\n" +
-	"\x06Expire\x12\x1d\n" +
-	"\n" +
-	"elapsed_ms\x18\x01 \x01(\x04R\telapsedMs\"}\n" +
+	"\tROLL_BACK\x10\x04\x12\f\n" +
+	"\bSET_LOCK\x10\x05\"\b\n" +
+	"\x06Expire\"}\n" +
 	"\x05Evict\x12,\n" +
 	"\x05needs\x18\x01 \x03(\v2\x16.tiercel.v1.Evict.NeedR\x05needs\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x1a0\n" +
@@ -5168,15 +5002,15 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\rrecovered_end\x18\x03 \x01(\x04R\frecoveredEnd\"S\n" +
 	"\x0eRegisterWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"\xb1\x01\n" +
+	"\x06worker\x18\x02 \x01(\v2\x15.tiercel.v1.WorkerRowR\x06worker\"\x9d\x01\n" +
 	"\rMasterStarted\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
-	"generation\x12\x1c\n" +
-	"\x04skip\x18\x04 \x01(\x04B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x04skip\x12:\n" +
-	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionB\b\xc0\xf3\x18\x04\xc8\xf3\x18\x01R\belection\"\xab\x01\n" +
+	"generation\x12\x12\n" +
+	"\x04skip\x18\x04 \x01(\x04R\x04skip\x120\n" +
+	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\xab\x01\n" +
 	"\x11ChangeWorkerState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12+\n" +
 	"\x04from\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
@@ -5186,7 +5020,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\fRemoveWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xaf\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xa5\x01\n" +
 	"\fVerifyMember\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5195,8 +5029,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12\x16\n" +
-	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x1a\n" +
-	"\x03end\x18x \x01(\x04B\b\xc0\xf3\x18\x05\xc8\xf3\x18\x01R\x03end\" \n" +
+	"\x06digest\x18\x05 \x01(\fR\x06digest\x12\x10\n" +
+	"\x03end\x18x \x01(\x04R\x03end\" \n" +
 	"\n" +
 	"KeepMaster\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"(\n" +
@@ -5248,18 +5082,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"MoveRecord\x12&\n" +
 	"\x04from\x18\x01 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
-	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"\x99\x01\n" +
-	"\vMoveExtents\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
-	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12,\n" +
-	"\x05moves\x18\x05 \x03(\v2\x16.tiercel.v1.ExtentMoveR\x05moves\"t\n" +
-	"\n" +
-	"ExtentMove\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\x04R\bposition\x12&\n" +
-	"\x04from\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x04from\x12\"\n" +
-	"\x02to\x18\x03 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"D\n" +
+	"\x02to\x18\x02 \x01(\v2\x12.tiercel.v1.ExtentR\x02to\"D\n" +
 	"\n" +
 	"DropVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -5381,7 +5204,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -5421,48 +5244,46 @@ var file_messages_commands_proto_goTypes = []any{
 	(*MarkDamaged)(nil),        // 35: tiercel.v1.MarkDamaged
 	(*RetireVolume)(nil),       // 36: tiercel.v1.RetireVolume
 	(*MoveRecord)(nil),         // 37: tiercel.v1.MoveRecord
-	(*MoveExtents)(nil),        // 38: tiercel.v1.MoveExtents
-	(*ExtentMove)(nil),         // 39: tiercel.v1.ExtentMove
-	(*DropVolume)(nil),         // 40: tiercel.v1.DropVolume
-	(*CreateJob)(nil),          // 41: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),          // 42: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),     // 43: tiercel.v1.ChangeJobState
-	(*SetDraining)(nil),        // 44: tiercel.v1.SetDraining
-	(*SetSettings)(nil),        // 45: tiercel.v1.SetSettings
-	(*SetTier)(nil),            // 46: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),     // 47: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),         // 48: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),    // 49: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),           // 50: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),        // 51: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),       // 52: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),     // 53: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 54: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 55: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),        // 56: tiercel.v1.MarkScanned
-	nil,                        // 57: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 58: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 59: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 60: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 61: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 62: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),      // 63: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),      // 64: tiercel.v1.MoveDirectory
-	(*TierRow)(nil),            // 65: tiercel.v1.TierRow
-	(*Settings)(nil),           // 66: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 67: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),         // 68: tiercel.v1.ObjectLock
-	(*Extent)(nil),             // 69: tiercel.v1.Extent
-	(VersioningState)(0),       // 70: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 71: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 72: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 73: tiercel.v1.Election
-	(WorkerState)(0),           // 74: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 75: tiercel.v1.StormBrake
-	(JobKind)(0),               // 76: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 77: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 78: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 79: tiercel.v1.LicenseRow
+	(*DropVolume)(nil),         // 38: tiercel.v1.DropVolume
+	(*CreateJob)(nil),          // 39: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),          // 40: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),     // 41: tiercel.v1.ChangeJobState
+	(*SetDraining)(nil),        // 42: tiercel.v1.SetDraining
+	(*SetSettings)(nil),        // 43: tiercel.v1.SetSettings
+	(*SetTier)(nil),            // 44: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),     // 45: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),         // 46: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),    // 47: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),           // 48: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),        // 49: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),       // 50: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),     // 51: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 52: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 53: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),        // 54: tiercel.v1.MarkScanned
+	nil,                        // 55: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 56: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 57: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 58: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 59: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 60: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),      // 61: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),      // 62: tiercel.v1.MoveDirectory
+	(*TierRow)(nil),            // 63: tiercel.v1.TierRow
+	(*Settings)(nil),           // 64: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 65: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),         // 66: tiercel.v1.ObjectLock
+	(*Extent)(nil),             // 67: tiercel.v1.Extent
+	(VersioningState)(0),       // 68: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 69: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 70: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 71: tiercel.v1.Election
+	(WorkerState)(0),           // 72: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 73: tiercel.v1.StormBrake
+	(JobKind)(0),               // 74: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 75: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 76: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 77: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5487,83 +5308,79 @@ var file_messages_commands_proto_depIdxs = []int32{
 	34, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
 	35, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
 	36, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	38, // 22: tiercel.v1.Command.move_extents:type_name -> tiercel.v1.MoveExtents
-	40, // 23: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	41, // 24: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	42, // 25: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	43, // 26: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	44, // 27: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	45, // 28: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	46, // 29: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	47, // 30: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	48, // 31: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	49, // 32: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	50, // 33: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	51, // 34: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	52, // 35: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	53, // 36: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	54, // 37: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	55, // 38: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	28, // 39: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	29, // 40: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	11, // 41: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	13, // 42: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	14, // 43: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	15, // 44: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	60, // 45: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	56, // 46: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	37, // 47: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	61, // 48: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	16, // 49: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	62, // 50: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	63, // 51: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	64, // 52: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	65, // 53: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	66, // 54: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	48, // 55: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	57, // 56: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 57: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	67, // 58: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	68, // 59: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	5,  // 60: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	69, // 61: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 62: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 63: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 64: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 65: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 66: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	70, // 67: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	71, // 68: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 69: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	58, // 70: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	68, // 71: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	59, // 72: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	69, // 73: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 74: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	72, // 75: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	73, // 76: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	74, // 77: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	74, // 78: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	75, // 79: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 80: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 81: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	69, // 82: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	69, // 83: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	39, // 84: tiercel.v1.MoveExtents.moves:type_name -> tiercel.v1.ExtentMove
-	69, // 85: tiercel.v1.ExtentMove.from:type_name -> tiercel.v1.Extent
-	69, // 86: tiercel.v1.ExtentMove.to:type_name -> tiercel.v1.Extent
-	76, // 87: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	77, // 88: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	78, // 89: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	66, // 90: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	65, // 91: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	79, // 92: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 93: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	94, // [94:94] is the sub-list for method output_type
-	94, // [94:94] is the sub-list for method input_type
-	94, // [94:94] is the sub-list for extension type_name
-	94, // [94:94] is the sub-list for extension extendee
-	0,  // [0:94] is the sub-list for field type_name
+	38, // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	39, // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	40, // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	41, // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	42, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	43, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	44, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	45, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	46, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	47, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	48, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	49, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	50, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	51, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	52, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	53, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	28, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	29, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	58, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	54, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	37, // 46: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	59, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	16, // 48: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	60, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	61, // 50: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	62, // 51: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	63, // 52: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	64, // 53: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	46, // 54: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	55, // 55: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 56: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	65, // 57: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	66, // 58: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	5,  // 59: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	67, // 60: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 61: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 62: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 63: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 64: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 65: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	68, // 66: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	69, // 67: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 68: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	56, // 69: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	66, // 70: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	57, // 71: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	67, // 72: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 73: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	70, // 74: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	71, // 75: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	72, // 76: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	72, // 77: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	73, // 78: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 79: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 80: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	67, // 81: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	67, // 82: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	74, // 83: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	75, // 84: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	76, // 85: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	64, // 86: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	63, // 87: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	77, // 88: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 89: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	90, // [90:90] is the sub-list for method output_type
+	90, // [90:90] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5601,7 +5418,6 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeMembers)(nil),
 		(*Command_MarkDamaged)(nil),
 		(*Command_RetireVolume)(nil),
-		(*Command_MoveExtents)(nil),
 		(*Command_DropVolume)(nil),
 		(*Command_CreateJob)(nil),
 		(*Command_UpdateJob)(nil),
@@ -5640,7 +5456,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   59,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -177,9 +177,6 @@ func (x *JobRow) Aborted() bool {
 
 // MovedTo returns the records that a command of compaction makes live.
 func (c *Command) MovedTo() (extents []*Extent) {
-	for _, m := range c.GetMoveExtents().GetMoves() {
-		extents = append(extents, m.GetTo())
-	}
 	if move := c.GetMoveRecord(); move != nil {
 		extents = append(extents, move.To)
 	}

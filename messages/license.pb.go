@@ -197,7 +197,7 @@ var File_messages_license_proto protoreflect.FileDescriptor
 const file_messages_license_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/license.proto\x12\n" +
-	"tiercel.v1\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\x95\x02\n" +
+	"tiercel.v1\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\x8f\x02\n" +
 	"\vLicenseInfo\x12\x14\n" +
 	"\x05level\x18\x01 \x01(\tR\x05level\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x120\n" +
@@ -206,7 +206,7 @@ const file_messages_license_proto_rawDesc = "" +
 	"maxWorkers\x12\x18\n" +
 	"\aworkers\x18\x05 \x01(\x04R\aworkers\x126\n" +
 	"\bfeatures\x18\x06 \x03(\v2\x1a.tiercel.v1.LicenseFeatureR\bfeatures\x12/\n" +
-	"\bwarnings\x18F \x03(\v2\x13.tiercel.v1.WarningR\bwarningsJ\x04\b\a\x10\b\"\x80\x01\n" +
+	"\bwarnings\x18F \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\"\x80\x01\n" +
 	"\x0eLicenseFeature\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x12\x18\n" +

@@ -343,7 +343,7 @@ func (x *LifecycleEffect) GetVersions() *FileCount {
 	return nil
 }
 
-// LifecycleTotals counts what the rules have removed since the cluster reached version 5.
+// LifecycleTotals counts what the rules have removed.
 type LifecycleTotals struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Expired       *FileCount             `protobuf:"bytes,1,opt,name=expired,proto3" json:"expired,omitempty"`
@@ -478,7 +478,7 @@ var File_messages_lifecycle_proto protoreflect.FileDescriptor
 const file_messages_lifecycle_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/lifecycle.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\"\xc8\x03\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\"\xc2\x03\n" +
 	"\rLifecycleRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x120\n" +
 	"\x14expire_after_seconds\x18\x02 \x01(\x04R\x12expireAfterSeconds\x12 \n" +
@@ -489,9 +489,9 @@ const file_messages_lifecycle_proto_rawDesc = "" +
 	"\x15keep_versions_seconds\x18\x06 \x01(\x04H\x00R\x13keepVersionsSeconds\x88\x01\x01\x122\n" +
 	"\x15remove_delete_markers\x18\a \x01(\bR\x13removeDeleteMarkers\x12=\n" +
 	"\x1babort_uploads_after_seconds\x18\b \x01(\x04R\x18abortUploadsAfterSeconds\x12\x16\n" +
-	"\x06source\x18\t \x01(\fR\x06source\x12)\n" +
+	"\x06source\x18\t \x01(\fR\x06source\x12#\n" +
 	"\rkeep_releases\x18\n" +
-	" \x01(\rB\x04\xc0\xf3\x18\bR\fkeepReleasesB\x18\n" +
+	" \x01(\rR\fkeepReleasesB\x18\n" +
 	"\x16_keep_versions_seconds\"\x85\x01\n" +
 	"\fSetLifecycle\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +

@@ -1,6 +1,9 @@
 package messages
 
 import (
+	"mime"
+	"strconv"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -12,8 +15,6 @@ import (
 // first frame is the message without the bodies of its pieces. One frame for each body follows, so content is never
 // copied.
 const (
-	// LinkContentType is the media type of the frames.
-	LinkContentType = "application/vnd.tiercel.link"
 	// MaxLinkBytes bounds the frames of one message: 8 MiB of content, and the attributes of its files.
 	MaxLinkBytes = 16 << 20
 	// LinkBulkBytes is the size above which a call waits for its turn. Calls without content are smaller.
@@ -105,4 +106,17 @@ func countFields(data []byte, of protoreflect.MessageDescriptor) (count int) {
 		}
 		data = data[size:]
 	}
+}
+
+const linkMediaType = "application/vnd.tiercel.link"
+
+// LinkContentType is the media type of the frames, with their format.
+var LinkContentType = linkMediaType + "; format=" + strconv.Itoa(model.Format)
+
+// CheckLinkFormat returns the error of model.CheckFormat if contentType announces frames of another format.
+func CheckLinkFormat(sender, contentType string) error {
+	if kind, params, _ := mime.ParseMediaType(contentType); kind == linkMediaType {
+		return model.CheckFormat("link", sender, params["format"])
+	}
+	return nil
 }

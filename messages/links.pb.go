@@ -219,11 +219,10 @@ type LinkRow struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	Scope               *LinkScope             `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	Terms               *LinkTerms             `protobuf:"bytes,2,opt,name=terms,proto3" json:"terms,omitempty"`
-	Peer                string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`                       // id of the other cluster
-	Dial                *LinkDial              `protobuf:"bytes,4,opt,name=dial,proto3" json:"dial,omitempty"`                       // only in the cluster that drives the link
-	ClockUs             uint64                 `protobuf:"varint,5,opt,name=clock_us,json=clockUs,proto3" json:"clock_us,omitempty"` // highest time of any stamp; unused from cluster version 5 on
-	Changes             uint64                 `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"`                // counts the changes that were queued
-	Queues              []*LinkBacklog         `protobuf:"bytes,7,rep,name=queues,proto3" json:"queues,omitempty"`                   // by LinkQueue
+	Peer                string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`        // id of the other cluster
+	Dial                *LinkDial              `protobuf:"bytes,4,opt,name=dial,proto3" json:"dial,omitempty"`        // only in the cluster that drives the link
+	Changes             uint64                 `protobuf:"varint,6,opt,name=changes,proto3" json:"changes,omitempty"` // counts the changes that were queued
+	Queues              []*LinkBacklog         `protobuf:"bytes,7,rep,name=queues,proto3" json:"queues,omitempty"`    // by LinkQueue
 	Report              *LinkReport            `protobuf:"bytes,8,opt,name=report,proto3" json:"report,omitempty"`
 	SweptMs             uint64                 `protobuf:"varint,9,opt,name=swept_ms,json=sweptMs,proto3" json:"swept_ms,omitempty"`                                          // when its tombstones were checked last, on the clock of ExpiryRow
 	VerifiedOrigin      uint64                 `protobuf:"fixed64,10,opt,name=verified_origin,json=verifiedOrigin,proto3" json:"verified_origin,omitempty"`                   // the newest master of this cluster under which a walk has ended
@@ -294,13 +293,6 @@ func (x *LinkRow) GetDial() *LinkDial {
 		return x.Dial
 	}
 	return nil
-}
-
-func (x *LinkRow) GetClockUs() uint64 {
-	if x != nil {
-		return x.ClockUs
-	}
-	return 0
 }
 
 func (x *LinkRow) GetChanges() uint64 {
@@ -960,7 +952,6 @@ type LinkSite struct {
 	Unverified          bool   `protobuf:"varint,9,opt,name=unverified,proto3" json:"unverified,omitempty"`
 	ReceivedUntilUnixMs int64  `protobuf:"varint,10,opt,name=received_until_unix_ms,json=receivedUntilUnixMs,proto3" json:"received_until_unix_ms,omitempty"`
 	DamagedAt           uint64 `protobuf:"varint,11,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which content was last found lost or damaged
-	Releases            bool   `protobuf:"varint,12,opt,name=releases,proto3" json:"releases,omitempty"`                    // its cluster version has releases
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -1070,13 +1061,6 @@ func (x *LinkSite) GetDamagedAt() uint64 {
 		return x.DamagedAt
 	}
 	return 0
-}
-
-func (x *LinkSite) GetReleases() bool {
-	if x != nil {
-		return x.Releases
-	}
-	return false
 }
 
 // LinkReport is what the driver last logged in a cluster about the other one.
@@ -1350,9 +1334,8 @@ type LinkQuery struct {
 	Limit         uint32                 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`                          // entries; 0: as many as a page holds
 	MostBytes     uint64                 `protobuf:"varint,5,opt,name=most_bytes,json=mostBytes,proto3" json:"most_bytes,omitempty"` // of QUEUE: the page ends after this much content; 0: no limit
 	Paths         []string               `protobuf:"bytes,6,rep,name=paths,proto3" json:"paths,omitempty"`
-	Through       string                 `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"`                             // of FILES: the last path; empty: to the end
-	Digest        []byte                 `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`                               // of FILES: leave the entries out if they have this digest
-	ForOperator   bool                   `protobuf:"varint,9,opt,name=for_operator,json=forOperator,proto3" json:"for_operator,omitempty"` // of QUEUE: also the releases that the other cluster is too old for
+	Through       string                 `protobuf:"bytes,7,opt,name=through,proto3" json:"through,omitempty"` // of FILES: the last path; empty: to the end
+	Digest        []byte                 `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`   // of FILES: leave the entries out if they have this digest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1441,13 +1424,6 @@ func (x *LinkQuery) GetDigest() []byte {
 		return x.Digest
 	}
 	return nil
-}
-
-func (x *LinkQuery) GetForOperator() bool {
-	if x != nil {
-		return x.ForOperator
-	}
-	return false
 }
 
 type LinkPage struct {
@@ -2431,13 +2407,12 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xef\x04\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xce\x04\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
 	"\x04peer\x18\x03 \x01(\tR\x04peer\x12(\n" +
-	"\x04dial\x18\x04 \x01(\v2\x14.tiercel.v1.LinkDialR\x04dial\x12\x19\n" +
-	"\bclock_us\x18\x05 \x01(\x04R\aclockUs\x12\x18\n" +
+	"\x04dial\x18\x04 \x01(\v2\x14.tiercel.v1.LinkDialR\x04dial\x12\x18\n" +
 	"\achanges\x18\x06 \x01(\x04R\achanges\x12/\n" +
 	"\x06queues\x18\a \x03(\v2\x17.tiercel.v1.LinkBacklogR\x06queues\x12.\n" +
 	"\x06report\x18\b \x01(\v2\x16.tiercel.v1.LinkReportR\x06report\x12\x19\n" +
@@ -2448,8 +2423,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x0fdeletions_after\x18\f \x01(\x04R\x0edeletionsAfter\x12$\n" +
 	"\x0elatest_unix_ms\x18\r \x01(\x03R\flatestUnixMs\x12'\n" +
 	"\x0fmisdated_before\x18\x0e \x01(\x04R\x0emisdatedBefore\x12%\n" +
-	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\x12\x1e\n" +
-	"\amissing\x18\x10 \x01(\x04B\x04\xc0\xf3\x18\bR\amissing\"\x96\x01\n" +
+	"\x0emisdated_files\x18\x0f \x01(\x04R\rmisdatedFiles\x12\x18\n" +
+	"\amissing\x18\x10 \x01(\x04R\amissing\"\x96\x01\n" +
 	"\tLinkScope\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
@@ -2494,7 +2469,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x121\n" +
 	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\x126\n" +
 	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
-	"movedStamp\"\xac\x03\n" +
+	"movedStamp\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +
@@ -2512,8 +2487,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x16received_until_unix_ms\x18\n" +
 	" \x01(\x03R\x13receivedUntilUnixMs\x12\x1d\n" +
 	"\n" +
-	"damaged_at\x18\v \x01(\x04R\tdamagedAt\x12$\n" +
-	"\breleases\x18\f \x01(\bB\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\breleases\"\x94\x01\n" +
+	"damaged_at\x18\v \x01(\x04R\tdamagedAt\"\x94\x01\n" +
 	"\n" +
 	"LinkReport\x12(\n" +
 	"\x04peer\x18\x01 \x01(\v2\x14.tiercel.v1.LinkSiteR\x04peer\x12\x1c\n" +
@@ -2539,7 +2513,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\aLinkRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
-	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xfc\x02\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\"\xd9\x02\n" +
 	"\tLinkQuery\x12(\n" +
 	"\x02of\x18\x01 \x01(\x0e2\x18.tiercel.v1.LinkQuery.OfR\x02of\x12+\n" +
 	"\x05queue\x18\x02 \x01(\x0e2\x15.tiercel.v1.LinkQueueR\x05queue\x12\x14\n" +
@@ -2549,8 +2523,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"most_bytes\x18\x05 \x01(\x04R\tmostBytes\x12\x14\n" +
 	"\x05paths\x18\x06 \x03(\tR\x05paths\x12\x18\n" +
 	"\athrough\x18\a \x01(\tR\athrough\x12\x16\n" +
-	"\x06digest\x18\b \x01(\fR\x06digest\x12!\n" +
-	"\ffor_operator\x18\t \x01(\bR\vforOperator\"b\n" +
+	"\x06digest\x18\b \x01(\fR\x06digest\"b\n" +
 	"\x02Of\x12\t\n" +
 	"\x05STATE\x10\x00\x12\t\n" +
 	"\x05NAMES\x10\x01\x12\t\n" +

@@ -498,7 +498,7 @@ type RaftMessages struct {
 	Leads         bool   `protobuf:"varint,15,opt,name=leads,proto3" json:"leads,omitempty"`                                     // the sender is the leader
 	Remembered    uint64 `protobuf:"varint,14,opt,name=remembered,proto3" json:"remembered,omitempty"`                           // newest committed entry that the receiver itself has reported to the sender
 	Last          uint64 `protobuf:"varint,16,opt,name=last,proto3" json:"last,omitempty"`
-	LastTerm      uint64 `protobuf:"varint,17,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // newest entry of the sender's log; 0: none, or of an older program
+	LastTerm      uint64 `protobuf:"varint,17,opt,name=last_term,json=lastTerm,proto3" json:"last_term,omitempty"` // newest entry of the sender's log; 0: none
 	Leaving       bool   `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`                   // the sender's log has lost entries; it gives the log up when the leader can spare it
 	// The only voter asks its standby for what its log lacks, before it leads; also in the answer.
 	Alone         bool `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`

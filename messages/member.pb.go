@@ -259,20 +259,19 @@ func (x *Peer) GetChangedAt() uint64 {
 
 // Sent by a starting node to every address it knows. From a node without a cluster it is a request to join.
 type Greet struct {
-	state             protoimpl.MessageState `protogen:"open.v1"`
-	Header            *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`                        // with the newest epoch that the node knows
-	ClusterId         string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // empty: wants to join
-	Node              string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	Incarnation       uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	Address           string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
-	RaftId            uint64                 `protobuf:"varint,6,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
-	MaxClusterVersion uint64                 `protobuf:"varint,7,opt,name=max_cluster_version,json=maxClusterVersion,proto3" json:"max_cluster_version,omitempty"`
-	Generation        uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
-	Boot              uint64                 `protobuf:"varint,9,opt,name=boot,proto3" json:"boot,omitempty"` // random per process
-	Worker            *WorkerRow             `protobuf:"bytes,10,opt,name=worker,proto3" json:"worker,omitempty"`
-	Roster            uint64                 `protobuf:"varint,11,opt,name=roster,proto3" json:"roster,omitempty"` // only peers that changed after this are wanted
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`                        // with the newest epoch that the node knows
+	ClusterId     string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // empty: wants to join
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Incarnation   uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	Address       string                 `protobuf:"bytes,5,opt,name=address,proto3" json:"address,omitempty"`
+	RaftId        uint64                 `protobuf:"varint,6,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	Generation    uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
+	Boot          uint64                 `protobuf:"varint,9,opt,name=boot,proto3" json:"boot,omitempty"` // random per process
+	Worker        *WorkerRow             `protobuf:"bytes,10,opt,name=worker,proto3" json:"worker,omitempty"`
+	Roster        uint64                 `protobuf:"varint,11,opt,name=roster,proto3" json:"roster,omitempty"` // only peers that changed after this are wanted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Greet) Reset() {
@@ -343,13 +342,6 @@ func (x *Greet) GetAddress() string {
 func (x *Greet) GetRaftId() uint64 {
 	if x != nil {
 		return x.RaftId
-	}
-	return 0
-}
-
-func (x *Greet) GetMaxClusterVersion() uint64 {
-	if x != nil {
-		return x.MaxClusterVersion
 	}
 	return 0
 }
@@ -863,7 +855,7 @@ const file_messages_member_proto_rawDesc = "" +
 	"\vincarnation\x18\x03 \x01(\x04R\vincarnation\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x1d\n" +
 	"\n" +
-	"changed_at\x18\x05 \x01(\x04R\tchangedAt\"\xe6\x02\n" +
+	"changed_at\x18\x05 \x01(\x04R\tchangedAt\"\xb6\x02\n" +
 	"\x05Greet\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x1d\n" +
 	"\n" +
@@ -871,8 +863,7 @@ const file_messages_member_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x18\n" +
 	"\aaddress\x18\x05 \x01(\tR\aaddress\x12\x17\n" +
-	"\araft_id\x18\x06 \x01(\x04R\x06raftId\x12.\n" +
-	"\x13max_cluster_version\x18\a \x01(\x04R\x11maxClusterVersion\x12\x1e\n" +
+	"\araft_id\x18\x06 \x01(\x04R\x06raftId\x12\x1e\n" +
 	"\n" +
 	"generation\x18\b \x01(\x04R\n" +
 	"generation\x12\x12\n" +

@@ -1248,7 +1248,7 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
 	"\aworkers\x18\x03 \x03(\v2\x16.tiercel.v1.WorkerInfoR\aworkers\x12\x1c\n" +
-	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\x89\x04\n" +
+	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\xfd\x03\n" +
 	"\n" +
 	"WorkerInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
@@ -1265,8 +1265,7 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\fvolume_count\x18\r \x01(\x04R\vvolumeCount\x12\x1b\n" +
 	"\tlag_bytes\x18\x0e \x01(\x04R\blagBytes\x12\x15\n" +
 	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMs\x12/\n" +
-	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMsJ\x04\b\n" +
-	"\x10\vJ\x04\b\v\x10\f\"j\n" +
+	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMs\"j\n" +
 	"\x0eDescribeMaster\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:,\x92\xf4\x18(\x12\x13DescribeMasterReply\x1a\x0fdescribe master(\x02\"\xd9\x02\n" +
 	"\x13DescribeMasterReply\x12*\n" +

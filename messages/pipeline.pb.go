@@ -26,7 +26,7 @@ const (
 // Primary -> follower: the records of one group commit, in order per link. They
 // begin at offset. Both encode the same bytes; header_crc32c of each record and the end prove it.
 // A batch without items asks for a new acknowledgement. A gap is rejected with the code conflict, and the reply's end
-// is the expected offset. Programs before cluster version 7 stop the copy instead.
+// is the expected offset.
 type ReplicateRecords struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`

@@ -265,7 +265,7 @@ type ChangeQuota struct {
 	Tenant     string                 `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Remove     bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
 	LimitBytes int64                  `protobuf:"varint,4,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
-	// If set, this is the only change. limit_bytes is -1 then, so an older master rejects the request.
+	// If set, this is the only change.
 	Files         *SetFileLimit `protobuf:"bytes,5,opt,name=files,proto3" json:"files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -413,11 +413,10 @@ type FileRow struct {
 	// began, and not yet.
 	StoredStamp   uint64 `protobuf:"varint,15,opt,name=stored_stamp,json=storedStamp,proto3" json:"stored_stamp,omitempty"`
 	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
-	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced. 0: before
-	// cluster version 5.
+	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced.
 	AgesFromMs       uint64      `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
 	LinkStamp        *LinkStamp  `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                         // empty: no link has seen this version
-	ChargedMetaBytes uint64      `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta. 0 if it was written before cluster version 6
+	ChargedMetaBytes uint64      `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta
 	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	Lock             *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                                    // empty: it has no retention and never had a hold
 	// Id of the SharedChargeRow that is charged for the content in place of this row; 0: none.
@@ -1115,15 +1114,15 @@ type VolumeRow struct {
 	CommittedEnd    uint64                 `protobuf:"varint,7,opt,name=committed_end,json=committedEnd,proto3" json:"committed_end,omitempty"`          // grows in apply
 	SealedEnd       uint64                 `protobuf:"varint,8,opt,name=sealed_end,json=sealedEnd,proto3" json:"sealed_end,omitempty"`
 	Digest          []byte                 `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`                          // of the whole file up to sealed_end
-	LiveBytes       int64                  `protobuf:"varint,10,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"` // of the records that are referred to, each once (before version 5: once per reference)
+	LiveBytes       int64                  `protobuf:"varint,10,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"` // of the records that are referred to, each once
 	Lost            []*LostRange           `protobuf:"bytes,11,rep,name=lost,proto3" json:"lost,omitempty"`
 	Decision        string                 `protobuf:"bytes,12,opt,name=decision,proto3" json:"decision,omitempty"`                     // why these members
 	CreatedAt       uint64                 `protobuf:"varint,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // log index
 	RetiredAt       uint64                 `protobuf:"varint,14,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index of RetireVolume; 0: it was not
 	SealedUnixMs    int64                  `protobuf:"varint,15,opt,name=sealed_unix_ms,json=sealedUnixMs,proto3" json:"sealed_unix_ms,omitempty"`
-	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"`             // log index at which live_bytes fell to 0; 0 while it is above
-	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"`             // log index at which a file in it was last evicted; 0: never
-	LiveRecords     *int64                 `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3,oneof" json:"live_records,omitempty"` // the number of records in live_bytes; absent if created before version 9
+	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"`       // log index at which live_bytes fell to 0; 0 while it is above
+	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"`       // log index at which a file in it was last evicted; 0: never
+	LiveRecords     int64                  `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3" json:"live_records,omitempty"` // the number of records in live_bytes
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
 	// Byte ranges below committed_end that no commit has referred to, because commits arrive out of order. Ascending.
@@ -1286,8 +1285,8 @@ func (x *VolumeRow) GetEvictedAt() uint64 {
 }
 
 func (x *VolumeRow) GetLiveRecords() int64 {
-	if x != nil && x.LiveRecords != nil {
-		return *x.LiveRecords
+	if x != nil {
+		return x.LiveRecords
 	}
 	return 0
 }
@@ -1489,7 +1488,7 @@ type VersionClock struct {
 	NewestStamp   uint64                 `protobuf:"varint,1,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`
 	EraStarts     []uint64               `protobuf:"varint,2,rep,packed,name=era_starts,json=eraStarts,proto3" json:"era_starts,omitempty"` // the first stamp of each era after the first
 	EditedAt      uint64                 `protobuf:"varint,3,opt,name=edited_at,json=editedAt,proto3" json:"edited_at,omitempty"`           // log index of the newest change of a rule, or deletion of a version
-	Span          *ClockSpan             `protobuf:"bytes,4,opt,name=span,proto3" json:"span,omitempty"`                                    // the newest span; empty before cluster version 5. ExpiredRow has the earlier ones
+	Span          *ClockSpan             `protobuf:"bytes,4,opt,name=span,proto3" json:"span,omitempty"`                                    // the newest span. ExpiredRow has the earlier ones
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1611,7 +1610,7 @@ type VersioningRow struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // a directory, with "/" at its end
 	State  VersioningState        `protobuf:"varint,2,opt,name=state,proto3,enum=tiercel.v1.VersioningState" json:"state,omitempty"`
-	// How long a replaced version is kept; 0: for ever. From version 5 on it is stored in a LifecycleRule, and only
+	// How long a replaced version is kept; 0: for ever. It is stored in a LifecycleRule, and only
 	// listings fill it in.
 	KeepSeconds   uint64    `protobuf:"varint,3,opt,name=keep_seconds,json=keepSeconds,proto3" json:"keep_seconds,omitempty"`
 	CompleteStamp uint64    `protobuf:"varint,4,opt,name=complete_stamp,json=completeStamp,proto3" json:"complete_stamp,omitempty"` // versioning has been enabled without a break since then
@@ -1740,23 +1739,16 @@ func (x *ExpiredRow) GetSpans() []*ClockSpan {
 
 // expiry row: x. Its clock counts the time for which masters have run, so a wrong date expires nothing.
 type ExpiryRow struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	RunningMs uint64                 `protobuf:"varint,1,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
-	StepMs    uint64                 `protobuf:"varint,2,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // before version 5, the master logs an Expire this often; 0: nothing can expire
-	Cursor    string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`                // key at which the round continues; empty: the next Expire starts one
-	Uploads   bool                   `protobuf:"varint,4,opt,name=uploads,proto3" json:"uploads,omitempty"`             // a multipart upload was seen or written during this round
-	Unlinked  bool                   `protobuf:"varint,5,opt,name=unlinked,proto3" json:"unlinked,omitempty"`           // a link was removed during this round; the next one removes its rows
-	// The rest is from version 5 on.
-	UnindexedFrom string `protobuf:"bytes,6,opt,name=unindexed_from,json=unindexedFrom,proto3" json:"unindexed_from,omitempty"` // rows from this key on have no derived rows yet; empty: all have them
-	// Both clocks when version 5 began. They give the age of a file from before.
-	UpgradedMs     uint64           `protobuf:"varint,7,opt,name=upgraded_ms,json=upgradedMs,proto3" json:"upgraded_ms,omitempty"`
-	UpgradedUnixMs int64            `protobuf:"varint,8,opt,name=upgraded_unix_ms,json=upgradedUnixMs,proto3" json:"upgraded_unix_ms,omitempty"`
-	Scanned        string           `protobuf:"bytes,12,opt,name=scanned,proto3" json:"scanned,omitempty"` // key of the scan row that had the last turn
-	Totals         *LifecycleTotals `protobuf:"bytes,9,opt,name=totals,proto3" json:"totals,omitempty"`
-	Reported       *LifecycleTotals `protobuf:"bytes,10,opt,name=reported,proto3" json:"reported,omitempty"`
-	ReportedMs     uint64           `protobuf:"varint,11,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"` // the totals at the newest event about them, and its time
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	RunningMs     uint64                 `protobuf:"varint,1,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	Cursor        string                 `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`      // key at which the round continues; empty: the next Expire starts one
+	Unlinked      bool                   `protobuf:"varint,5,opt,name=unlinked,proto3" json:"unlinked,omitempty"` // a link was removed during this round; the next one removes its rows
+	Scanned       string                 `protobuf:"bytes,12,opt,name=scanned,proto3" json:"scanned,omitempty"`   // key of the scan row that had the last turn
+	Totals        *LifecycleTotals       `protobuf:"bytes,9,opt,name=totals,proto3" json:"totals,omitempty"`
+	Reported      *LifecycleTotals       `protobuf:"bytes,10,opt,name=reported,proto3" json:"reported,omitempty"`
+	ReportedMs    uint64                 `protobuf:"varint,11,opt,name=reported_ms,json=reportedMs,proto3" json:"reported_ms,omitempty"` // the totals at the newest event about them, and its time
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExpiryRow) Reset() {
@@ -1796,13 +1788,6 @@ func (x *ExpiryRow) GetRunningMs() uint64 {
 	return 0
 }
 
-func (x *ExpiryRow) GetStepMs() uint64 {
-	if x != nil {
-		return x.StepMs
-	}
-	return 0
-}
-
 func (x *ExpiryRow) GetCursor() string {
 	if x != nil {
 		return x.Cursor
@@ -1810,39 +1795,11 @@ func (x *ExpiryRow) GetCursor() string {
 	return ""
 }
 
-func (x *ExpiryRow) GetUploads() bool {
-	if x != nil {
-		return x.Uploads
-	}
-	return false
-}
-
 func (x *ExpiryRow) GetUnlinked() bool {
 	if x != nil {
 		return x.Unlinked
 	}
 	return false
-}
-
-func (x *ExpiryRow) GetUnindexedFrom() string {
-	if x != nil {
-		return x.UnindexedFrom
-	}
-	return ""
-}
-
-func (x *ExpiryRow) GetUpgradedMs() uint64 {
-	if x != nil {
-		return x.UpgradedMs
-	}
-	return 0
-}
-
-func (x *ExpiryRow) GetUpgradedUnixMs() int64 {
-	if x != nil {
-		return x.UpgradedUnixMs
-	}
-	return 0
 }
 
 func (x *ExpiryRow) GetScanned() string {
@@ -2430,8 +2387,7 @@ type ClusterRow struct {
 	CreatedUnixMs            int64                  `protobuf:"varint,10,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	Tiers                    []*TierRow             `protobuf:"bytes,11,rep,name=tiers,proto3" json:"tiers,omitempty"`
 	IdempotencyKeysPerTenant uint32                 `protobuf:"varint,12,opt,name=idempotency_keys_per_tenant,json=idempotencyKeysPerTenant,proto3" json:"idempotency_keys_per_tenant,omitempty"`
-	StateHashMismatchAt      uint64                 `protobuf:"varint,13,opt,name=state_hash_mismatch_at,json=stateHashMismatchAt,proto3" json:"state_hash_mismatch_at,omitempty"` // unused by apply; reserved for reports
-	Fork                     string                 `protobuf:"bytes,14,opt,name=fork,proto3" json:"fork,omitempty"`                                                               // drawn by the newest manual take-over or recovery; empty: none yet
+	Fork                     string                 `protobuf:"bytes,14,opt,name=fork,proto3" json:"fork,omitempty"` // drawn by the newest manual take-over or recovery; empty: none yet
 	Brake                    *StormBrake            `protobuf:"bytes,15,opt,name=brake,proto3" json:"brake,omitempty"`
 	Failover                 bool                   `protobuf:"varint,16,opt,name=failover,proto3" json:"failover,omitempty"` // voters may be more than one, where the licence has failover
 	Settings                 *Settings              `protobuf:"bytes,17,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -2564,13 +2520,6 @@ func (x *ClusterRow) GetTiers() []*TierRow {
 func (x *ClusterRow) GetIdempotencyKeysPerTenant() uint32 {
 	if x != nil {
 		return x.IdempotencyKeysPerTenant
-	}
-	return 0
-}
-
-func (x *ClusterRow) GetStateHashMismatchAt() uint64 {
-	if x != nil {
-		return x.StateHashMismatchAt
 	}
 	return 0
 }
@@ -2951,12 +2900,10 @@ type Settings struct {
 	AutoRebalance                bool                   `protobuf:"varint,15,opt,name=auto_rebalance,json=autoRebalance,proto3" json:"auto_rebalance,omitempty"`
 	QuotaCountsCopies            bool                   `protobuf:"varint,51,opt,name=quota_counts_copies,json=quotaCountsCopies,proto3" json:"quota_counts_copies,omitempty"`
 	HoldVersion                  bool                   `protobuf:"varint,90,opt,name=hold_version,json=holdVersion,proto3" json:"hold_version,omitempty"`
-	// Rules read it from cluster version 3 on, when all nodes know it.
-	UploadExpirySeconds uint64 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
-	// Rules read it from cluster version 5 on.
-	BackupKeepSeconds uint64 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	UploadExpirySeconds          uint64                 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
+	BackupKeepSeconds            uint64                 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
+	unknownFields                protoimpl.UnknownFields
+	sizeCache                    protoimpl.SizeCache
 }
 
 func (x *Settings) Reset() {
@@ -3802,7 +3749,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xde\a\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xc0\a\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -3829,10 +3776,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12,\n" +
 	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
-	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x124\n" +
-	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockB\b\xc0\xf3\x18\x06\xc8\xf3\x18\x01R\x04lock\x12-\n" +
-	"\rshared_charge\x18= \x01(\x06B\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\fsharedCharge\x12:\n" +
-	"\x06leases\x18> \x03(\v2\x18.tiercel.v1.ReleaseLeaseB\b\xc0\xf3\x18\b\xc8\xf3\x18\x01R\x06leases\x1a7\n" +
+	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x12*\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12#\n" +
+	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x120\n" +
+	"\x06leases\x18> \x03(\v2\x18.tiercel.v1.ReleaseLeaseR\x06leases\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
@@ -3848,19 +3795,19 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bLockRule\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\x18\n" +
 	"\aseconds\x18\x02 \x01(\x04R\aseconds\x12\x19\n" +
-	"\bin_years\x18\x03 \x01(\bR\ainYears\"\xf1\x02\n" +
+	"\bin_years\x18\x03 \x01(\bR\ainYears\"\xdf\x02\n" +
 	"\tLinkStamp\x12\x12\n" +
 	"\x04link\x18\x01 \x01(\x06R\x04link\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x17\n" +
 	"\atime_us\x18\x03 \x01(\x04R\x06timeUs\x12\x16\n" +
 	"\x06origin\x18\x04 \x01(\x06R\x06origin\x12\x18\n" +
 	"\acontent\x18\x05 \x01(\x06R\acontent\x12.\n" +
-	"\x04seen\x18\x06 \x03(\v2\x1a.tiercel.v1.LinkStamp.SeenR\x04seen\x12\"\n" +
-	"\tpublished\x18\a \x01(\bB\x04\xc0\xf3\x18\bR\tpublished\x12;\n" +
+	"\x04seen\x18\x06 \x03(\v2\x1a.tiercel.v1.LinkStamp.SeenR\x04seen\x12\x1c\n" +
+	"\tpublished\x18\a \x01(\bR\tpublished\x125\n" +
 	"\n" +
-	"activation\x18\b \x01(\v2\x15.tiercel.v1.LinkStampB\x04\xc0\xf3\x18\bR\n" +
-	"activation\x12%\n" +
-	"\vwas_current\x18\t \x01(\bB\x04\xc0\xf3\x18\bR\n" +
+	"activation\x18\b \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
+	"activation\x12\x1f\n" +
+	"\vwas_current\x18\t \x01(\bR\n" +
 	"wasCurrent\x1a7\n" +
 	"\x04Seen\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x17\n" +
@@ -3887,7 +3834,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xa5\x06\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\x8f\x06\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3914,13 +3861,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12\x1d\n" +
 	"\n" +
-	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12&\n" +
-	"\flive_records\x18\x12 \x01(\x03H\x00R\vliveRecords\x88\x01\x01\x12'\n" +
+	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12!\n" +
+	"\flive_records\x18\x12 \x01(\x03R\vliveRecords\x12'\n" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
-	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscannedB\x0f\n" +
-	"\r_live_records\"\xf1\x02\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -3961,18 +3907,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1d\n" +
 	"\n" +
 	"from_stamp\x18\x03 \x01(\x04R\tfromStamp\x12!\n" +
-	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\xac\x03\n" +
+	"\fbefore_stamp\x18\x02 \x01(\x04R\vbeforeStamp\"\x87\x02\n" +
 	"\tExpiryRow\x12\x1d\n" +
 	"\n" +
-	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x17\n" +
-	"\astep_ms\x18\x02 \x01(\x04R\x06stepMs\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x18\n" +
-	"\auploads\x18\x04 \x01(\bR\auploads\x12\x1a\n" +
-	"\bunlinked\x18\x05 \x01(\bR\bunlinked\x12%\n" +
-	"\x0eunindexed_from\x18\x06 \x01(\tR\runindexedFrom\x12\x1f\n" +
-	"\vupgraded_ms\x18\a \x01(\x04R\n" +
-	"upgradedMs\x12(\n" +
-	"\x10upgraded_unix_ms\x18\b \x01(\x03R\x0eupgradedUnixMs\x12\x18\n" +
+	"running_ms\x18\x01 \x01(\x04R\trunningMs\x12\x16\n" +
+	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x1a\n" +
+	"\bunlinked\x18\x05 \x01(\bR\bunlinked\x12\x18\n" +
 	"\ascanned\x18\f \x01(\tR\ascanned\x123\n" +
 	"\x06totals\x18\t \x01(\v2\x1b.tiercel.v1.LifecycleTotalsR\x06totals\x127\n" +
 	"\breported\x18\n" +
@@ -4002,7 +3942,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x121\n" +
 	"\x06result\x18\x04 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x9d\x04\n" +
+	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x91\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -4019,10 +3959,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x13max_cluster_version\x18\f \x01(\x04R\x11maxClusterVersion\x12\x1d\n" +
 	"\n" +
 	"changed_at\x18\r \x01(\x04R\tchangedAt\x12\x1a\n" +
-	"\bdraining\x18\x0e \x01(\bR\bdraining\x12\x18\n" +
-	"\x04http\x18\x10 \x01(\tB\x04\xd8\xf3\x18\x01R\x04http\x12\x19\n" +
-	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\x12\x18\n" +
-	"\x04name\x18\x14 \x01(\tB\x04\xd8\xf3\x18\x01R\x04name\"\xca\x01\n" +
+	"\bdraining\x18\x0e \x01(\bR\bdraining\x12\x12\n" +
+	"\x04http\x18\x10 \x01(\tR\x04http\x12\x19\n" +
+	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\x12\x12\n" +
+	"\x04name\x18\x14 \x01(\tR\x04name\"\xca\x01\n" +
 	"\x10WorkerTransition\x12+\n" +
 	"\x04from\x18\x01 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +
@@ -4030,7 +3970,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\x94\b\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xdf\a\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -4049,8 +3989,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0fcreated_unix_ms\x18\n" +
 	" \x01(\x03R\rcreatedUnixMs\x12)\n" +
 	"\x05tiers\x18\v \x03(\v2\x13.tiercel.v1.TierRowR\x05tiers\x12=\n" +
-	"\x1bidempotency_keys_per_tenant\x18\f \x01(\rR\x18idempotencyKeysPerTenant\x123\n" +
-	"\x16state_hash_mismatch_at\x18\r \x01(\x04R\x13stateHashMismatchAt\x12\x12\n" +
+	"\x1bidempotency_keys_per_tenant\x18\f \x01(\rR\x18idempotencyKeysPerTenant\x12\x12\n" +
 	"\x04fork\x18\x0e \x01(\tR\x04fork\x12,\n" +
 	"\x05brake\x18\x0f \x01(\v2\x16.tiercel.v1.StormBrakeR\x05brake\x12\x1a\n" +
 	"\bfailover\x18\x10 \x01(\bR\bfailover\x120\n" +
@@ -4069,7 +4008,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\"5\n" +
 	"\tTermStart\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\"\xb3\x04\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\"\x9f\x04\n" +
 	"\n" +
 	"LicenseRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
@@ -4088,12 +4027,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fseen_unix_ms\x18\f \x01(\x03R\n" +
 	"seenUnixMs\x121\n" +
 	"\x15newest_issued_unix_ms\x18\r \x01(\x03R\x12newestIssuedUnixMs\x12\x18\n" +
-	"\acluster\x18\x0e \x01(\tR\acluster\x125\n" +
-	"\x12leapt_from_unix_ms\x18\x0f \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\x0fleaptFromUnixMs\x121\n" +
-	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03B\b\xc0\xf3\x18\x02\xc8\xf3\x18\x01R\rleaptToUnixMs\"7\n" +
+	"\acluster\x18\x0e \x01(\tR\acluster\x12+\n" +
+	"\x12leapt_from_unix_ms\x18\x0f \x01(\x03R\x0fleaptFromUnixMs\x12'\n" +
+	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xea\x18\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\xde\x18\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -4129,12 +4068,12 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0eauto_rebalance\x18\x0f \x01(\bB\x90\x01\xe2\xf4\x18\x8b\x01\n" +
 	"\x13rebalance.automatic\x12\\Whether a rebalance starts by itself at that spread, where the licence has auto rebalancing.\x1a\x04true*\x10auto_rebalancingR\rautoRebalance\x12\xc7\x01\n" +
 	"\x13quota_counts_copies\x183 \x01(\bB\x96\x01\xe2\xf4\x18\x91\x01\n" +
-	"\x13quota.counts_copies\x12zWhether quotas count every copy: a file's size times the number of copies that its tier asks for when the file is written.R\x11quotaCountsCopies\x12\xb6\x01\n" +
-	"\fhold_version\x18Z \x01(\bB\x92\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x89\x01\n" +
-	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc5\x01\n" +
-	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x90\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x87\x01\n" +
-	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd6\x01\n" +
-	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa5\x01\xd8\xf3\x18\x01\xe2\xf4\x18\x9c\x01\n" +
+	"\x13quota.counts_copies\x12zWhether quotas count every copy: a file's size times the number of copies that its tier asks for when the file is written.R\x11quotaCountsCopies\x12\xb2\x01\n" +
+	"\fhold_version\x18Z \x01(\bB\x8e\x01\xe2\xf4\x18\x89\x01\n" +
+	"\fupgrade.hold\x12yWhether the cluster keeps its version though all nodes know a newer one, so that a node can go back to its older program.R\vholdVersion\x12\xc1\x01\n" +
+	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x8c\x01\xe2\xf4\x18\x87\x01\n" +
+	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd2\x01\n" +
+	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa1\x01\xe2\xf4\x18\x9c\x01\n" +
 	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\"\xf2\x04\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
@@ -4229,15 +4168,16 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"COMPACTION\x10\x05\x12\t\n" +
 	"\x05SCRUB\x10\x06\x12\t\n" +
-	"\x05ADAPT\x10\a*i\n" +
+	"\x05ADAPT\x10\a*c\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
 	"\n" +
 	"\x06PAUSED\x10\x02\x12\b\n" +
 	"\x04DONE\x10\x03\x12\r\n" +
-	"\tCANCELLED\x10\x04\x12\x10\n" +
-	"\x06FAILED\x10\x05\x1a\x04\xd0\xf3\x18\aB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\tCANCELLED\x10\x04\x12\n" +
+	"\n" +
+	"\x06FAILED\x10\x05B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_rows_proto_rawDescOnce sync.Once
@@ -4360,7 +4300,6 @@ func file_messages_rows_proto_init() {
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
 	file_messages_rows_proto_msgTypes[2].OneofWrappers = []any{}
-	file_messages_rows_proto_msgTypes[8].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -719,7 +719,6 @@ type CapacityReport struct {
 	FileSystem              string     `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
 	FileSystemTotalBytes    uint64     `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
 	FileSystemWritableBytes uint64     `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
-	Notices                 []string   `protobuf:"bytes,40,rep,name=notices,proto3" json:"notices,omitempty"`                          // the texts of warnings, for programs before cluster version 4
 	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // up to 16 messages for operators about this node, or about the nodes of a sum
 	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // time to make a small write durable; 0: not known
 	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
@@ -881,13 +880,6 @@ func (x *CapacityReport) GetFileSystemWritableBytes() uint64 {
 		return x.FileSystemWritableBytes
 	}
 	return 0
-}
-
-func (x *CapacityReport) GetNotices() []string {
-	if x != nil {
-		return x.Notices
-	}
-	return nil
 }
 
 func (x *CapacityReport) GetWarnings() []*Warning {
@@ -2809,7 +2801,7 @@ func (x *ReadExtentReply) GetPart() uint32 {
 }
 
 // Compactor -> worker: read a record from one copy, and append it to an open volume. The header's budget is the timeout
-// of the read. Before cluster version 8 the order does not leave the master's node.
+// of the read.
 type CopyRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2818,8 +2810,7 @@ type CopyRecord struct {
 	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"` // empty: the name and the part in the record's header
 	Volume        uint64                 `protobuf:"varint,6,opt,name=volume,proto3" json:"volume,omitempty"`
-	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
-	Primary       string                 `protobuf:"bytes,8,opt,name=primary,proto3" json:"primary,omitempty"`
+	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"` // the receiver is its primary
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2901,13 +2892,6 @@ func (x *CopyRecord) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
-}
-
-func (x *CopyRecord) GetPrimary() string {
-	if x != nil {
-		return x.Primary
-	}
-	return ""
 }
 
 type CopyRecordReply struct {
@@ -3228,11 +3212,11 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04full\x18\v \x01(\bR\x04full\x12\x18\n" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x125\n" +
 	"\tfollowers\x18\r \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowers\x12\x16\n" +
-	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"[\n" +
+	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"U\n" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMsJ\x04\b\x04\x10\x05\"\x98\a\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xfe\x06\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -3261,8 +3245,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vfile_system\x18\x10 \x01(\tR\n" +
 	"fileSystem\x125\n" +
 	"\x17file_system_total_bytes\x18\x11 \x01(\x04R\x14fileSystemTotalBytes\x12;\n" +
-	"\x1afile_system_writable_bytes\x18\x12 \x01(\x04R\x17fileSystemWritableBytes\x12\x18\n" +
-	"\anotices\x18( \x03(\tR\anotices\x12/\n" +
+	"\x1afile_system_writable_bytes\x18\x12 \x01(\x04R\x17fileSystemWritableBytes\x12/\n" +
 	"\bwarnings\x18) \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12\x1f\n" +
 	"\vsync_micros\x18\x13 \x01(\x04R\n" +
 	"syncMicros\x12\x1d\n" +
@@ -3461,7 +3444,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
-	"\x04part\x18z \x01(\rR\x04part\"\xfa\x01\n" +
+	"\x04part\x18z \x01(\rR\x04part\"\xe0\x01\n" +
 	"\n" +
 	"CopyRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
@@ -3472,8 +3455,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x06 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\x12\x18\n" +
-	"\aprimary\x18\b \x01(\tR\aprimary\"\xe1\x01\n" +
+	"generation\"\xe1\x01\n" +
 	"\x0fCopyRecordReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12'\n" +

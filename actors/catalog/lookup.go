@@ -149,15 +149,7 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 // findExtents returns one page of the extents stored in the given volumes.
 func (c *Catalog) findExtents(m *messages.FindExtents) *messages.FindExtentsReply {
 	reply := &messages.FindExtentsReply{Header: messages.ReplyHeader(m.Header)}
-	if c.cat.Indexed() {
-		reply.Found, reply.Next = c.cat.LiveRecords(m.Volumes, m.After, min(int(m.Rows), maxFindRows))
-		return reply
-	}
-	volumes := make(map[uint64]bool, len(m.Volumes))
-	for _, id := range m.Volumes {
-		volumes[id] = true
-	}
-	reply.Found, reply.Next = c.cat.Named(volumes, m.After, min(int(m.Rows), maxFindRows))
+	reply.Found, reply.Next = c.cat.LiveRecords(m.Volumes, m.After, min(int(m.Rows), maxFindRows))
 	return reply
 }
 
@@ -205,8 +197,6 @@ func (c *Catalog) selectVolumes(m *messages.ClusterStatus) ([]*messages.VolumeRo
 		return c.cat.VolumeChanges(m.Select.ChangedSince, feedPage)
 	case m.Select != nil:
 		return c.cat.VolumesOn(m.Select.OnNodes...), nil
-	case m.OpenVolumesOnly:
-		return c.cat.OpenVolumes(), nil
 	}
-	return c.cat.Volumes(), nil // the gateway of an older node computes the totals itself
+	return c.cat.OpenVolumes(), nil
 }

@@ -101,7 +101,6 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
 	if m.TierOf != "" {
 		reply.TierOf = uint32(tier.NewTable(cluster.GetTiers()).For(m.TierOf))
-		reply.ClusterVersion = cluster.GetClusterVersion()
 	}
 	reply.ReplicationFactor = cluster.GetReplicationFactor()
 	reply.CopiesWanted = uint32(tier.Wanted(cluster.GetTiers(), model.Tier(row.Tier),

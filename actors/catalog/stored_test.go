@@ -122,7 +122,7 @@ func TestIndex_OlderThanTheNewestSnapshotIsRebuilt(t *testing.T) {
 	m := r.members[0].onDisk(pebblefs.NewMem())
 	m.catchUp()
 	stored := m.indexes
-	m.indexes = nil // as under an older program
+	m.indexes = nil // the stored index falls behind
 	m.node.Restart()
 	r.sessions(10)
 	m.catchUp()

@@ -141,10 +141,6 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			retry = g.refused(ctx, o, grant.Error.Err("begin")) || retry
 			continue
 		}
-		if err := g.checkRecordPath(o.file.Path); err != nil {
-			g.fail(ctx, o, err)
-			continue
-		}
 		if o.opening {
 			g.finish(ctx, o, nil, nil)
 			continue
@@ -176,16 +172,6 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		ctx.After(retryPause, retryBegin{})
 	}
 	g.flushBegin(ctx)
-}
-
-// checkRecordPath refuses a long path while a node may run an older program, which would take its record for damage.
-func (g *Gateway) checkRecordPath(path string) error {
-	if len(path) <= model.MaxPathBytes || g.master.GetCluster().GetClusterVersion() >= model.LongPathsSince {
-		return nil
-	}
-	return model.Errorf(model.CodeInvalidArgument, "put",
-		"the path has %d bytes; more than %d need cluster version %d: finish the upgrade of all nodes",
-		len(path), model.MaxPathBytes, model.LongPathsSince)
 }
 
 // target is a volume that content goes to.

@@ -10,7 +10,6 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -104,11 +103,8 @@ func checkName(tenant, path string) error {
 }
 
 func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) error {
-	switch version := g.master.GetCluster().GetClusterVersion(); {
-	case m.AsMaster && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
+	if m.AsMaster && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())) {
 		return model.Errorf(model.CodeNoMaster, "link", "this node is not the master")
-	case version == 1 || version == 2: // an older master would not answer
-		return model.Errorf(model.CodeConflict, "link", "links need cluster version 3; upgrade all nodes first")
 	}
 	return nil
 }
@@ -128,14 +124,9 @@ func batchSize(waiting []*read) int {
 }
 
 func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
-	switch version := g.master.GetCluster().GetClusterVersion(); {
+	switch {
 	case m.Of == messages.List_DUE_MOVES && (!g.serving() || g.master.Node != string(ctx.Runtime().Node())):
 		return model.Errorf(model.CodeNoMaster, "list", "this node is not the master")
-	case m.Of >= messages.List_RELEASES && g.checkReleases() != nil:
-		return g.checkReleases()
-	case m.Of >= messages.List_LIFECYCLE && version != 0 && version < upgrade.Pins:
-		return model.Errorf(model.CodeConflict, "lifecycle",
-			"lifecycle rules need cluster version %d; upgrade all nodes first", upgrade.Pins)
 	case m.Of == messages.List_DUE_MOVES:
 		return nil
 	}
@@ -143,15 +134,6 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 		return err
 	}
 	return model.CheckStoredPrefix(m.Prefix)
-}
-
-// checkReleases returns conflict if the cluster is known to work as a version without releases.
-func (g *Gateway) checkReleases() error {
-	if version := g.master.GetCluster().GetClusterVersion(); version == 0 || version >= upgrade.Releases {
-		return nil
-	}
-	return model.Errorf(model.CodeConflict, "release",
-		"releases and renames of directories need cluster version %d; upgrade all nodes first", upgrade.Releases)
 }
 
 // flushReads requests a read index for the waiting reads, one batch at a time.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tiercel/cluster/affected"
-	"tiercel/cluster/inventory"
 	"tiercel/cluster/license"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
@@ -17,9 +16,6 @@ import (
 
 // completeStatus adds what the gateway knows and the catalog does not.
 func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
-	if s.VolumeTotals == nil {
-		s.VolumeTotals = inventory.TotalsOf(s)
-	}
 	s.Ready = g.serving()
 	if !s.Ready && g.reason != "" {
 		s.Warnings = append(s.Warnings, warning.NoMaster.Newf("%s", g.reason))
@@ -83,7 +79,7 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 func warnOfWorkers(s *messages.ClusterStatusReply) (degraded bool) {
 	var failing, slow, full, filling []string
 	for _, c := range s.Capacity {
-		s.Warnings = append(s.Warnings, warning.In(c)...)
+		s.Warnings = append(s.Warnings, c.Warnings...)
 		degraded = degraded || slices.ContainsFunc(c.Warnings, warning.IsCritical)
 		failing, slow = append(failing, c.FailingDisks...), append(slow, c.SlowDisks...)
 		full, filling = append(full, c.FullDisks...), append(filling, c.BeyondWarning...)
@@ -138,7 +134,7 @@ func (g *Gateway) silentAmong(away []string) []string {
 
 // unscanned returns a warning if the scan after a recovery is not complete.
 func unscanned(s *messages.ClusterStatusReply) []*messages.Warning {
-	count := s.VolumeTotals.AwaitScan
+	count := s.VolumeTotals.GetAwaitScan()
 	if count == 0 {
 		return nil
 	}

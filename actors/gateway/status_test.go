@@ -1,11 +1,13 @@
 package gateway
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/inventory"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
@@ -70,7 +72,7 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 			sealed(12, member("n-1", false, true)), sealed(13), empty,
 		},
 	}
-	g.completeStatus(s)
+	g.completeStatus(withTotals(s))
 	assert.Equal(t, "degraded", s.State)
 	require.Len(t, s.Warnings, 3)
 	for i, code := range []string{"content_lost", "content_stranded", "content_damaged"} {
@@ -80,8 +82,8 @@ func TestStatus_SaysWhichDisksNeedSomebody(t *testing.T) {
 		assert.Contains(t, w.Text, "files of tier 3 (rebuildable) ")
 	}
 	s.Warnings, s.Volumes = nil, []*messages.VolumeRow{s.Volumes[1], sealed(15, member("n-2", true, false))}
-	s.Volumes[1].Tier, s.VolumeTotals = 2, nil
-	g.completeStatus(s)
+	s.Volumes[1].Tier = 2
+	g.completeStatus(withTotals(s))
 	require.Len(t, s.Warnings, 2)
 	assert.Equal(t, warning.Critical, s.Warnings[0].Severity)
 	assert.Contains(t, s.Warnings[0].Text, "files of tier 2 (important) cannot be read")
@@ -118,4 +120,15 @@ func TestStatus_SaysThatANewMasterHasNoReportAtAll(t *testing.T) {
 	g.completeStatus(s)
 	assert.Equal(t, []string{"the new master has not heard from any worker yet; check again in a few seconds"},
 		warning.Texts(s.Warnings))
+}
+
+// withTotals sums the volume rows of a status, as the catalog does.
+func withTotals(s *messages.ClusterStatusReply) *messages.ClusterStatusReply {
+	state := func(node string) messages.WorkerState { return s.Workers[slices.Index(s.WorkerNodes, node)].State }
+	var totals inventory.Totals
+	for _, row := range s.Volumes {
+		totals.Add(inventory.ShareOf(row, state), 1)
+	}
+	s.VolumeTotals = totals.Message(nil, nil)
+	return s
 }

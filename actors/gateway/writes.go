@@ -165,21 +165,19 @@ func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions) {
 	if change := m.GetRelease(); change != nil {
 		cmd := &messages.Command{Kind: &messages.Command_ChangeRelease{ChangeRelease: change}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), release.CheckChange(change), g.checkReleases(),
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), release.CheckChange(change),
 			checkFits("release", change))
 		return
 	}
 	if move := m.GetMoveDirectory(); move != nil {
 		cmd := &messages.Command{Kind: &messages.Command_MoveDirectory{MoveDirectory: move}}
-		g.admitChecked(ctx, m.Header, mutation(cmd, move.Tenant, move.From, move.To), release.CheckMove(move),
-			g.checkReleases())
+		g.admitChecked(ctx, m.Header, mutation(cmd, move.Tenant, move.From, move.To), release.CheckMove(move))
 		return
 	}
 	if set := m.GetLifecycle(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),
-			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set),
-			g.checkKeepReleases(set))
+			model.CheckTenant(set.Tenant), lifecycle.Invalid(lifecycle.BadField(set)), checkFits("lifecycle", set))
 		return
 	}
 	if rule := m.GetRule(); rule != nil {
@@ -232,14 +230,4 @@ func replyMutation(_ *Gateway, ctx *runtime.Context, o *op, result *messages.Com
 	ctx.Send(o.from, &messages.MutationReply{
 		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Result: result,
 	})
-}
-
-// checkKeepReleases rejects keep_releases before the cluster has releases. An older master would not know the field.
-func (g *Gateway) checkKeepReleases(set *messages.SetLifecycle) error {
-	for _, rule := range set.Rules {
-		if rule.GetKeepReleases() != 0 {
-			return g.checkReleases()
-		}
-	}
-	return nil
 }

@@ -71,7 +71,7 @@ func (h *History) onTick(ctx *runtime.Context) {
 func (h *History) onMaster(ctx *runtime.Context, m *messages.MasterReady) {
 	traffic, step := h.cfg.Traffic(), rules.Hour.Start(ctx.WallClock())
 	switch master := model.NodeID(m.Node); {
-	case m.Cluster.GetClusterVersion() < rules.Version: // older nodes lack this actor
+	case m.Cluster == nil: // no master has announced itself
 	case master != ctx.Runtime().Node():
 		ctx.Request(ctx.Runtime().Master(messages.HistoryPath), h.kept.Report(traffic))
 	case step == h.step:
@@ -97,7 +97,7 @@ func (h *History) onDebt(ctx *runtime.Context, m *messages.DescribeReplicationRe
 	}
 	h.debt = m.Tiers
 	question := &messages.ClusterStatus{
-		Header: &messages.Header{}, OpenVolumesOnly: true, Select: &messages.VolumeSelection{},
+		Header: &messages.Header{}, Select: &messages.VolumeSelection{},
 	}
 	ctx.Request(ctx.Runtime().Local(messages.GatewayPath), question)
 }

@@ -57,7 +57,7 @@ func (m *Member) greet(ctx *runtime.Context) *messages.Greet {
 	return &messages.Greet{
 		Header:    &messages.Header{EpochGeneration: newest.Generation, EpochTerm: newest.Term},
 		ClusterId: string(id.ClusterID), Node: string(ctx.Runtime().Node()), Incarnation: ctx.Runtime().Incarnation(),
-		Address: ctx.Runtime().Address(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion,
+		Address: ctx.Runtime().Address(), RaftId: id.RaftID,
 		Generation: id.Generation, Boot: m.cfg.Boot, Worker: m.worker(ctx, &id), Roster: m.rosterSync.known,
 	}
 }
@@ -165,9 +165,8 @@ func (m *Member) onGreetReply(ctx *runtime.Context, r *messages.GreetReply) {
 }
 
 // forUs reports whether a reply is meant for this process. Another process may have had its address before: an earlier
-// start of this node, or a node that has moved. If that one was refused, this one need not end. Older versions send no
-// boot (0).
-func (m *Member) forUs(boot uint64) bool { return boot == 0 || boot == m.cfg.Boot }
+// start of this node, or a node that has moved. If that one was refused, this one need not end.
+func (m *Member) forUs(boot uint64) bool { return boot == m.cfg.Boot }
 
 // fromOtherCluster reports whether a reply comes from a node of another cluster. That does not keep this node from its
 // own cluster: addresses are given to other machines, and the list of --join can be out of date.

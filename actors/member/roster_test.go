@@ -38,7 +38,7 @@ func newRosterRig(t *testing.T, members ...string) *rosterRig {
 				w.greeted++
 				r := &messages.GreetReply{
 					Header: messages.ReplyHeader(g.Header), ClusterId: "c", Generation: 1, Node: "m", Address: "m",
-					Incarnation: 1,
+					Incarnation: 1, Boot: g.Boot,
 				}
 				r.Peers, r.Roster = w.roster.After(g.Roster, greetPage)
 				ctx.Reply(r)
@@ -215,7 +215,7 @@ func TestMember_ANodeThatStartsAgainWhileItsOldPlaceIsAskedIsTakenIn(t *testing.
 	greets(1, 11, "first place")
 	greets(2, 12, "second place") // the first one is asked, in vain
 	host.System().Root.Send(host.Local(messages.MemberPath), &messages.GreetReply{
-		Node: "m", ClusterId: "c", Generation: 1,
+		Node: "m", ClusterId: "c", Generation: 1, Boot: w.members["a"].cfg.Boot,
 		Peers: []*messages.Peer{{Node: "b", Address: "third place", Incarnation: 3}},
 	})
 	w.world.Run(time.Second)

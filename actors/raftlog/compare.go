@@ -45,7 +45,7 @@ func (l *Log) compareSnapshot(ctx *runtime.Context, frame *messages.RaftMessages
 	leader, index := model.NodeID(frame.Node), m.GetSnapshot().GetMetadata().GetIndex()
 	if frame.Spare {
 		ctx.Request(ctx.Runtime().Peer(leader, messages.CatalogPath),
-			messages.StatusLookup(index, &messages.ClusterStatus{OpenVolumesOnly: true}))
+			messages.StatusLookup(index, &messages.ClusterStatus{}))
 	} else { // the leader sends it again, and says then whether this node may give up its log
 		ctx.Send(ctx.Runtime().Peer(leader, messages.LogPath),
 			&messages.SnapshotRefused{From: l.cfg.RaftID, Index: index})

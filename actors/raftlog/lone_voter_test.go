@@ -103,7 +103,7 @@ func TestLog_ALoneVoterWaitsLongerForAStandbyThatHasMore(t *testing.T) {
 	assert.Same(t, voter, r.leader())
 }
 
-// An older program does not say how far its log goes, and a standby that was just made has none.
+// A standby that was just made has no log.
 func TestLog_ALoneVoterDoesNotWaitForAStandbyThatCannotTell(t *testing.T) {
 	r, voter, standby := newPair(t, 1, 1<<40)
 	standby.node.Crash(false)

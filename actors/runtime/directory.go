@@ -34,8 +34,8 @@ var kinds = []string{
 }
 
 // NewDirectory creates the cluster of a node. A node with a network then calls Start.
-func NewDirectory(self model.NodeID, system *actor.ActorSystem, tree *Tree) *Directory {
-	d := &Directory{lookup: lookup{self: self, tree: tree}}
+func NewDirectory(self model.NodeID, system *actor.ActorSystem) *Directory {
+	d := &Directory{lookup: lookup{self: self}}
 	d.provider.members = make(map[model.NodeID]member)
 	d.lookup.master.Store(new(model.NodeID))
 	config := cluster.Configure("tiercel", &d.provider, &d.lookup, &remote.Config{})
@@ -77,9 +77,6 @@ func (d *Directory) Peer(node model.NodeID, path string) *actor.PID {
 
 // PeerAt implements Runtime.
 func (d *Directory) PeerAt(address, path string) *actor.PID {
-	if address != d.cluster.ActorSystem.Address() {
-		path = d.lookup.tree.wirePath(path)
-	}
 	return actor.NewPID(address, path)
 }
 
@@ -173,7 +170,6 @@ const masterIdentity = "*master"
 // lookup is a cluster.IdentityLookup. The identity is a node's id or masterIdentity, and the kind is an actor's path.
 type lookup struct {
 	self    model.NodeID
-	tree    *Tree
 	cluster *cluster.Cluster
 	master  atomic.Pointer[model.NodeID]
 }
@@ -199,7 +195,7 @@ func (l *lookup) Get(id *cluster.ClusterIdentity) *actor.PID {
 	if node == l.self {
 		return l.cluster.ActorSystem.NewLocalPID(id.Kind)
 	}
-	return PeerPID(node, l.addressOf(node, id.Kind), l.tree.wirePath(id.Kind))
+	return PeerPID(node, l.addressOf(node, id.Kind), id.Kind)
 }
 
 // RemovePid implements cluster.IdentityLookup. Nothing is cached.

@@ -10,7 +10,7 @@ import (
 
 func TestDirectory_AMemberLeavesOnlyWhenItsNodeMoves(t *testing.T) {
 	system := actor.NewActorSystem()
-	d, left := NewDirectory("self", system, new(Tree)), 0
+	d, left := NewDirectory("self", system), 0
 	system.EventStream.Subscribe(func(event any) {
 		if topology, ok := event.(*cluster.ClusterTopology); ok {
 			left += len(topology.Left)
@@ -35,14 +35,13 @@ func TestDirectory_AMemberLeavesOnlyWhenItsNodeMoves(t *testing.T) {
 	}
 }
 
-func TestDirectory_ResolvesTheMasterAndAliases(t *testing.T) {
-	system, tree := actor.NewActorSystem(), new(Tree)
-	tree.SetAliases(map[string]string{"repair": "foreman"})
-	d := NewDirectory("self", system, tree)
+func TestDirectory_ResolvesTheMaster(t *testing.T) {
+	system := actor.NewActorSystem()
+	d := NewDirectory("self", system)
 	d.SetPeer("b", Place{Address: "b:7"})
 	d.SetMaster("b")
-	assert.Equal(t, PeerPID("b", "b:7", "foreman"), d.Master("repair"))
-	assert.Equal(t, actor.NewPID("b:7", "foreman"), d.PeerAt("b:7", "repair"))
+	assert.Equal(t, PeerPID("b", "b:7", "repair"), d.Master("repair"))
+	assert.Equal(t, actor.NewPID("b:7", "repair"), d.PeerAt("b:7", "repair"))
 	d.SetMaster("self")
 	assert.Equal(t, system.NewLocalPID("repair"), d.Master("repair"))
 }

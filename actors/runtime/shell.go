@@ -57,13 +57,13 @@ func (s *Shell) Receive(inner actor.Context) {
 			s.host.Counters().misdirectedFrom.Store(new(from.Address))
 		}
 	case *actor.Started:
-		s.host.Tree().started(s.host.System(), inner.Self(), s.mailbox)
+		s.host.Tree().started(inner.Self(), s.mailbox)
 		s.actor = s.producer()
 		s.actor.Receive(&s.ctx, m)
 	case *actor.Restarting:
 		s.onRestarting(m)
 	case *actor.Stopping, *actor.Stopped:
-		s.host.Tree().stopped(s.host.System(), inner.Self())
+		s.host.Tree().stopped(inner.Self())
 		s.ending, s.stopping = true, true
 		s.deliver(m)
 	case *actor.Terminated:

@@ -1,11 +1,9 @@
 package runtime
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -14,8 +12,6 @@ import (
 
 // Tree lists the running actors of a node. The zero value is ready to use; any goroutine may call it.
 type Tree struct {
-	aliases atomic.Pointer[map[string]string]
-
 	mu      sync.Mutex
 	running map[string]runningActor // by path
 }
@@ -23,18 +19,6 @@ type Tree struct {
 type runningActor struct {
 	mailbox  actor.Mailbox
 	restarts uint64
-}
-
-// SetAliases gives actors, by path, the paths that they have on nodes of an older release. An actor receives messages
-// at both, and messages to other nodes use the alias. Call it before the actors start.
-func (t *Tree) SetAliases(aliases map[string]string) { t.aliases.Store(&aliases) }
-
-// wirePath returns the alias of a path, or the path if it has none.
-func (t *Tree) wirePath(path string) string {
-	if aliases := t.aliases.Load(); aliases != nil {
-		return cmp.Or((*aliases)[path], path)
-	}
-	return path
 }
 
 // Describe returns the running actors, in the byte order of their paths.
@@ -51,11 +35,7 @@ func (t *Tree) Describe() (out []*messages.ActorInfo) {
 }
 
 // started records the start or restart of an actor.
-func (t *Tree) started(system *actor.ActorSystem, self *actor.PID, mailbox actor.Mailbox) {
-	if alias := t.wirePath(self.Id); alias != self.Id {
-		process, _ := system.ProcessRegistry.GetLocal(self.Id)
-		system.ProcessRegistry.Add(process, alias)
-	}
+func (t *Tree) started(self *actor.PID, mailbox actor.Mailbox) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a, restarted := t.running[self.Id]
@@ -67,10 +47,7 @@ func (t *Tree) started(system *actor.ActorSystem, self *actor.PID, mailbox actor
 	t.running[self.Id] = runningActor{mailbox, a.restarts}
 }
 
-func (t *Tree) stopped(system *actor.ActorSystem, self *actor.PID) {
-	if alias := t.wirePath(self.Id); alias != self.Id {
-		system.ProcessRegistry.Remove(system.NewLocalPID(alias))
-	}
+func (t *Tree) stopped(self *actor.PID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.running, self.Id)

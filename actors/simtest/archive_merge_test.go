@@ -135,8 +135,7 @@ func TestStory_MergesContinueAfterBackupsHaveTruncatedTheLog(t *testing.T) {
 	p := newTrickling(t, Params{Seed: 3001, Nodes: 1, Still: true})
 	for range 2 {
 		p.change(6)
-		require.Nil(t, ask[*messages.PrepareBackupReply](p.probe, gatewayPath,
-			&messages.PrepareBackup{Header: p.header()}).Error)
+		p.backup()
 	}
 	p.change(2 * rareCheckpointAfter)
 	require.Equal(t, p.checkpoint, p.archive().CheckpointIndex, "the whole catalog is archived again")

@@ -225,7 +225,7 @@ func TestStory_CheckpointAndBackupWaitForASlowSnapshotWhileTheJournalGoesOn(t *t
 	made := &messages.PrepareBackupReply{}
 	for made.Index == 0 {
 		made = ask[*messages.PrepareBackupReply](p, gatewayPath,
-			&messages.PrepareBackup{Header: p.header(), Polls: true, Pending: made.Pending})
+			&messages.PrepareBackup{Header: p.header(), Pending: made.Pending})
 		require.Nil(t, made.Error, "the backup gives up")
 		require.Less(t, world.Elapsed()-began, 5*time.Minute, "the backup never ends")
 		require.Nil(t, p.put("/models/b", fmt.Sprint(world.Elapsed()), nil).Error)

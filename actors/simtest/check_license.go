@@ -2,12 +2,8 @@ package simtest
 
 import "time"
 
-// checkLicense checks that the cluster's one-year licence is valid once the clocks are right again. It skips upgrade
-// runs, because cluster version 1 treats an expiry as final.
+// checkLicense checks that the cluster's one-year licence is valid once the clocks are right again.
 func (s *story) checkLicense() {
-	if s.params.Upgrade {
-		return
-	}
 	if !s.world.RunUntil(func() bool {
 		c := s.masterCatalog()
 		return c != nil && !c.Cluster().GetLicense().GetExpired()

@@ -27,7 +27,6 @@ const readRetries = 30
 // readSlowly downloads a file in pieces, with a pause after each. Once it has the first piece it must get all others,
 // whatever happens to the file. Faults may delay it.
 func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time.Duration) error {
-	pinned := w.upgraded()
 	found, err := n.edge.Stat(n.ctx, clientTenant, path, true)
 	if err != nil {
 		return err
@@ -48,7 +47,7 @@ func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time
 		case err == nil:
 			w.a.violate("a download of %s gets wrong bytes at %d", path, at)
 			return nil
-		case at == 0 || !pinned:
+		case at == 0:
 			return err
 		case failures < readRetries && w.a.troubled &&
 			(code == model.CodeUnavailable || code == model.CodeNoMaster || code == model.CodeDeadlineExceeded):
@@ -88,12 +87,15 @@ type takenBackup struct {
 
 // backUp takes a backup as `tiercel backup` does, and compares it with the reference model.
 func (w *spaceWorld) backUp(n *siteNode) error {
-	began, upgraded, evicted := w.now(), w.upgraded(), w.evicted
-	reply, err := n.edge.Ask(n.ctx, &messages.PrepareBackup{})
-	if err != nil {
-		return err
+	began, evicted := w.now(), w.evicted
+	made := &messages.PrepareBackupReply{}
+	for made.Index == 0 {
+		reply, err := n.edge.Ask(n.ctx, &messages.PrepareBackup{Pending: made.Pending})
+		if err != nil {
+			return err
+		}
+		made = reply.(*messages.PrepareBackupReply)
 	}
-	made := reply.(*messages.PrepareBackupReply)
 	b := &takenBackup{file: recovery.Dir{Name: "backup", FS: vfs.NewMemFS(1)}, pin: made.Pin.GetId()}
 	file, err := b.file.FS.Create(b.file.Name)
 	require.NoError(w.t, err)
@@ -118,7 +120,7 @@ func (w *spaceWorld) backUp(n *siteNode) error {
 	w.compare("a backup", b.catalog.Page(allVersions()), began)
 	if w.a.count("backup"); made.Pin != nil {
 		w.backups = append(w.backups, b)
-	} else if upgraded {
+	} else {
 		w.a.violate("a backup has no pin")
 	}
 	return nil

@@ -184,7 +184,7 @@ func (w *spaceWorld) checkRoom(n *siteNode) {
 // fits reports whether every disk has room for more writes once compaction has freed what it should.
 func (w *spaceWorld) fits(n *siteNode) bool {
 	c := w.a.newestCatalog()
-	if c == nil || !w.upgraded() {
+	if c == nil {
 		return false
 	}
 	rows, live, backups, read := c.Volumes(), liveBytes(c), c.Cluster().GetPins(), map[uint64]bool{}

@@ -10,11 +10,9 @@ import (
 	"tiercel/cluster/model"
 )
 
-// compactBesideTheMaster compacts volumes of which the master's node has no copy. It returns how many messages with
-// content that node has sent or received, and how many orders have left it.
-func compactBesideTheMaster(t *testing.T, params Params) (content, orders int) {
-	params.Nodes, params.NoArchive = 5, true
-	p := newProbeOf(t, params)
+func TestStory_CompactionMovesNoContentThroughTheMaster(t *testing.T) {
+	var content, orders int // messages with content to or from the master's node; orders that have left it
+	p := newProbeOf(t, Params{Seed: 1, Nodes: 5, NoArchive: true})
 	p.story.world.Run(25 * heartbeatInterval) // leadership has moved to the best candidate
 	master := p.story.master()
 	require.NotEqual(t, master, p.host, "the client's content must not pass the master either")
@@ -36,17 +34,6 @@ func compactBesideTheMaster(t *testing.T, params Params) (content, orders int) {
 		require.NotEqual(t, model.TierRebuildable, v.Tier, "the master holds a copy")
 	}
 	p.checkKept(kept)
-	return content, orders
-}
-
-func TestStory_CompactionMovesNoContentThroughTheMaster(t *testing.T) {
-	content, orders := compactBesideTheMaster(t, Params{Seed: 1})
 	assert.Zero(t, content, "content passed through the master")
 	assert.Positive(t, orders)
-}
-
-func TestStory_CompactionOfAnOlderClusterNeedsNothingNewOfOtherNodes(t *testing.T) {
-	content, orders := compactBesideTheMaster(t, Params{Seed: 2, Upgrade: true})
-	assert.Zero(t, orders, "an older program would drop the order")
-	assert.Positive(t, content)
 }

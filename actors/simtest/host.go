@@ -45,7 +45,7 @@ type host struct {
 	join    func(*story, *host) []string // returns its --join list; nil: joinList
 	// staleRaftID is the Raft id under which this host has a log that is not the cluster's any more.
 	staleRaftID uint64
-	older       bool // its program knows the first cluster version only
+	older       bool // its program knows only priorVersion
 	quotaAt     at   // catalog position of the last quota check
 }
 
@@ -133,8 +133,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.Still {
 		opt.Settings.AutoRebalance, opt.Settings.CompactDeadShare, opt.Settings.MergeBelowBytes = false, 0, 0
 	}
+	opt.Added = nextAdds
 	if h.older {
-		opt.Knows = 1
+		opt.Knows = priorVersion
 	}
 	opt.CapacityBytes = uint64(2+2*(h.number%3)) << 20 // disks of three sizes
 	if h.story.params.LargeCatalog {

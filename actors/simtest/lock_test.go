@@ -15,7 +15,7 @@ import (
 func TestLockSeeds(t *testing.T) {
 	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		on := drawCombination(seed)
-		on.upgrade, on.wrongClocks = false, true
+		on.wrongClocks = true
 		for i, d := range on.dirs {
 			if d != on.filler {
 				d.versioned, d.keep, d.retain = true, time.Duration(i%2)*time.Second, 8*time.Second

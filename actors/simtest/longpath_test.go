@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
@@ -16,20 +15,6 @@ import (
 // longPath returns one of the longest paths that a file can have.
 func longPath(i int) string {
 	return fmt.Sprintf("/models/%0*d", model.MaxStoredPathBytes-len("/models/"), i)
-}
-
-func TestStory_NoVolumeGetsALongPathBeforeAllNodesAreUpgraded(t *testing.T) {
-	p := newProbeOf(t, Params{Seed: 2400, Nodes: 1, Still: true, NoArchive: true, Upgrade: true})
-	p.story.world.Run(5 * time.Second)
-	before := p.host.data.Volumes.Bytes()
-	refused := p.put(longPath(0), "early", nil).Error
-	require.Equal(t, before, p.host.data.Volumes.Bytes(), "a record was written")
-	assert.Contains(t, refused.GetMessage(), "cluster version 3")
-
-	p.host.restartAs(false)
-	p.story.world.Run(20 * time.Second)
-	require.Nil(t, p.put(longPath(0), "late", nil).Error)
-	p.checkKept(map[string]string{longPath(0): "late"})
 }
 
 func TestStory_LongPathsSurviveCompactionAndRecovery(t *testing.T) {

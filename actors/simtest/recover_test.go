@@ -264,8 +264,12 @@ func TestRecover_RefusesWhatAnotherWayMissesLessOf(t *testing.T) {
 // backup fetches a snapshot of the catalog, as `tiercel backup` does, onto a separate disk.
 func (p *probe) backup() recovery.Dir {
 	p.t.Helper()
-	made := ask[*messages.PrepareBackupReply](p, gatewayPath, &messages.PrepareBackup{Header: p.header()})
-	require.Nil(p.t, made.Error)
+	made := &messages.PrepareBackupReply{}
+	for made.Index == 0 {
+		made = ask[*messages.PrepareBackupReply](p, gatewayPath,
+			&messages.PrepareBackup{Header: p.header(), Pending: made.Pending})
+		require.Nil(p.t, made.Error)
+	}
 	disk := vfs.NewMemFS(1)
 	f, err := disk.Create("backup")
 	require.NoError(p.t, err)

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/internal/releases"
 	"tiercel/messages"
 )
@@ -40,7 +39,7 @@ func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
 	on := combination{
 		spaceParams: spaceParams{
 			seed: seed, nodes: [...]int{1, 3}[random.IntN(2)], disk: largeDisk, dirs: []*directory{dir},
-			upgrade: oneIn(4), from: upgrade.Releases - 1, backupKeep: time.Minute, storedIndex: usesStoredIndex(seed),
+			upgrade: oneIn(4), backupKeep: time.Minute, storedIndex: usesStoredIndex(seed),
 		},
 		faults: !oneIn(4), powerLoss: oneIn(2), wrongClocks: oneIn(4),
 	}

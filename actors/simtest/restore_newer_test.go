@@ -40,7 +40,7 @@ func (p *probe) restoreCatalog(file recovery.Dir, prepare func(old []*host)) (ol
 	disk := vfs.NewMemFS(79)
 	_, err := recovery.Restore(recovery.Options{
 		Dirs: []recovery.Dir{{Name: "fresh", FS: disk}}, Backup: file, Random: randomReader{p.story.random},
-		Now: p.story.world.Now(), RaiseVersion: true,
+		Now: p.story.world.Now(),
 	})
 	require.NoError(p.t, err)
 	prepare(old)

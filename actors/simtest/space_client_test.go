@@ -79,9 +79,6 @@ func (w *spaceWorld) newPayload(size int) *payload {
 		seed[0], seed[1] = byte(at>>5), byte(at>>13)
 		copy(p.body[at:], seed[:])
 	}
-	if !w.upgraded() {
-		p.writes = 1 << 20 // compaction still moves it once for each reference
-	}
 	p.crc = crcOf(p.body)
 	w.model.payloads[p.crc] = p
 	return p
@@ -168,9 +165,6 @@ func (w *spaceWorld) remove(path string) *fileRequest {
 // deriving returns a request that stores the content of a version of from in to. The caller adds send.
 func (w *spaceWorld) deriving(name string, from *modelFile, v *modelVersion, to *modelFile) *fileRequest {
 	r := w.storing(name, to, v.payload)
-	if !w.upgraded() { // its age will follow from its modification time, which a move keeps
-		r.next[0][len(r.next[0])-1].born = v.born
-	}
 	if r.missingFrom = from.dir.currentUntil(v); from != to {
 		r.files, r.next = append(r.files, from), append(r.next, from.versions)
 	}

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -48,7 +46,6 @@ type spaceParams struct {
 	dirs       []*directory
 	link       bool          // linkedDir is linked to a second cluster, which has one node and a large disk
 	upgrade    bool          // the nodes begin with an older program
-	from       uint32        // the cluster version of that program; 0: the last one without pins
 	backupKeep time.Duration // the setting backup.keep_seconds
 
 	storedIndex bool // see Params.StoredIndex
@@ -59,8 +56,7 @@ type spaceWorld struct {
 	*twoSites
 	spaceParams
 	model   reference
-	older   map[*host]bool // hosts that still have the older program
-	calls   []*nodeCall    // in flight
+	calls   []*nodeCall // in flight
 	backups []*takenBackup
 	uploads int    // multipart uploads begun
 	stopped bool   // clients and faults have ended
@@ -81,7 +77,7 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 	p.nodes = max(1, p.nodes)
 	w := &spaceWorld{
 		twoSites:    &twoSites{t: t, a: &site{name: "a"}, b: &site{name: "b"}, wan: wan{delay: 20 * time.Millisecond}},
-		spaceParams: p, model: newReference(p.dirs), older: map[*host]bool{},
+		spaceParams: p, model: newReference(p.dirs),
 	}
 	for i, s := range w.sites() {
 		nodes := [2]int{p.nodes, 1}[i]
@@ -120,7 +116,7 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 // addHost boots a machine whose intervals are close to those of production, so that a minute costs few events.
 func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) {
 	h := &host{story: s.story, number: len(s.hosts) + 1}
-	h.name, w.older[h] = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number)), older
+	h.name, h.older = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number)), older
 	h.tune = func(opt *actors.Options) {
 		usual := actors.DefaultOptions()
 		opt.Tick, opt.HeartbeatInterval, opt.HashEvery = usual.Tick, time.Second, 100
@@ -131,9 +127,6 @@ func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) 
 		opt.Settings.MergeBelowBytes, opt.Settings.ScrubBytesPerSecond = 8<<10, 0
 		opt.Settings.UploadExpirySeconds = wholeSeconds(uploadExpiry)
 		opt.Settings.BackupKeepSeconds = wholeSeconds(w.backupKeep)
-		if w.older[h] {
-			opt.Knows = cmp.Or(w.from, upgrade.Pins-1)
-		}
 	}
 	s.hosts = append(s.hosts, h)
 	h.node = w.world.AddNodeAt(s.freshAddress(), h.name, fs, 1, h.boot)
@@ -224,10 +217,10 @@ func (s *site) newestCatalog() (newest *rules.Catalog) {
 	return newest
 }
 
-// upgraded reports whether the cluster is known to keep pins and reference rows.
+// upgraded reports whether the cluster has reached the next version.
 func (w *spaceWorld) upgraded() bool {
 	c := w.a.newestCatalog()
-	return !w.upgrade || c != nil && c.Indexed()
+	return c != nil && c.Cluster().GetClusterVersion() == nextVersion
 }
 
 // keepAuditing runs the checkers once a second.

@@ -93,9 +93,7 @@ func problemOf(err error) string {
 // playSpace plays one seed to its end and checks it.
 func playSpace(t *testing.T, on combination) *spaceWorld {
 	s := &spaceSeed{spaceWorld: newSpaceWorld(t, on.spaceParams), on: on}
-	if !on.upgrade {
-		s.setRules()
-	}
+	s.setRules()
 	if on.filler != nil {
 		if s.fillers = s.fill(on.filler.prefix); on.filler.tier == model.TierRebuildable {
 			s.checkMargin("/models/margin")
@@ -110,7 +108,6 @@ func playSpace(t *testing.T, on combination) *spaceWorld {
 	}
 	if on.upgrade {
 		s.upgradeNodes()
-		s.setRules()
 	}
 	s.run(spaceHorizon)
 	s.stopped = true

@@ -151,7 +151,7 @@ func (s *spaceSeed) startWrongClocks() {
 func (s *spaceSeed) upgradeNodes() {
 	s.run(s.a.duration(2*time.Second, 10*time.Second))
 	for _, h := range s.a.hosts {
-		s.older[h], s.a.troubled = false, true
+		h.older, s.a.troubled = false, true
 		s.a.crash(h, false)
 		s.until("the upgraded node serves", s.a.serving)
 	}

@@ -36,7 +36,7 @@ type Params struct {
 	FaultCount   int
 	Log          *slog.Logger
 	Trace        io.Writer // every event, for a replay; nil: none
-	Upgrade      bool      // the nodes begin with a program of the first cluster version, and are upgraded one by one
+	Upgrade      bool      // the nodes begin with priorVersion, and are upgraded one by one
 }
 
 // Outcome of one run.

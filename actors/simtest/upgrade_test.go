@@ -24,25 +24,31 @@ func TestStory_AClusterIsUpgradedNodeByNode(t *testing.T) {
 	p := newProbeOf(t, Params{Seed: 970, Nodes: 3, Still: true, Upgrade: true})
 	p.host = p.story.master()
 	paths := p.putMany("before", 5)
-	require.EqualValues(t, 1, p.story.version())
+	require.EqualValues(t, priorVersion, p.story.version())
+	require.Nil(t, p.put("/models/from/a", "x", nil).Error)
+	rename := func() *messages.Error {
+		return ask[*messages.MutationReply](p, gatewayPath, &messages.EditVersions{
+			Header: p.header(), Kind: &messages.EditVersions_MoveDirectory{
+				MoveDirectory: &messages.MoveDirectory{Tenant: clientTenant, From: "/models/from/", To: "/models/to/"},
+			},
+		}).Error
+	}
 	for i, h := range p.story.hosts {
 		h.restartAs(false)
 		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
 		p.host = p.story.master()
 		p.requireThere(paths)
 		paths = append(paths, p.putMany("during-"+string(h.name), 5)...)
-		// A copy asks for its source to be unchanged, which older nodes cannot judge.
-		source, there := p.host.catalog.Stat(clientTenant, paths[0])
-		require.True(t, there)
-		require.Nil(t, p.put("/models/copied-"+string(h.name), "x",
-			&messages.Conditions{Source: paths[0], SourceVersion: source.Version}).Error)
 		if i < 2 {
 			p.story.world.Run(5 * time.Second)
-			require.EqualValues(t, 1, p.story.version(), "%s is not upgraded yet", p.story.hosts[2].name)
+			require.EqualValues(t, priorVersion, p.story.version(), "%s is not upgraded yet", p.story.hosts[2].name)
+			assert.Contains(t, rename().GetMessage(), "this needs cluster version")
 		}
 	}
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() > 1 }, 10*time.Second))
+	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() == nextVersion }, 10*time.Second))
 	p.wholeAgain("with the newer program")
+	assert.Nil(t, rename())
+	p.story.checkVersion()
 
 	// There is no way back: the older program could not follow the log.
 	victim := p.story.other(p.story.master())
@@ -72,13 +78,13 @@ func TestStory_AnOperatorHoldsTheVersionBack(t *testing.T) {
 		require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
 	}
 	p.story.world.Run(10 * time.Second)
-	require.EqualValues(t, 1, p.story.version())
+	require.EqualValues(t, priorVersion, p.story.version())
 	p.story.hosts[0].restartAs(true)
 	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), "there is a way back: %s", p.story.state())
 	p.story.hosts[0].restartAs(false)
 	require.True(t, p.story.world.RunUntil(p.story.serving, time.Minute), p.story.state())
 	p.host = p.story.master()
 	hold(false)
-	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() > 1 }, 10*time.Second))
+	require.True(t, p.story.world.RunUntil(func() bool { return p.story.version() == nextVersion }, 10*time.Second))
 	require.Empty(t, p.story.bad)
 }

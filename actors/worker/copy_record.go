@@ -72,7 +72,7 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 	}
 	c.timer.Stop()
 	c.read, c.timer = true, ctx.After(recordStepTimeout, recordDue{number})
-	primary := ctx.Runtime().Peer(model.NodeID(m.Primary), w.cfg.Path+"/"+stream{m.Volume, m.Generation}.name())
+	primary := ctx.Runtime().Local(w.cfg.Path + "/" + stream{m.Volume, m.Generation}.name())
 	ctx.RequestBulk(primary, &messages.AppendRecords{
 		Header: &messages.Header{Request: number}, Volume: m.Volume, Generation: m.Generation,
 		Items: []*messages.AppendItem{item},

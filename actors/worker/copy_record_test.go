@@ -15,7 +15,7 @@ import (
 func (r *rig) copying(e *messages.Extent, source string) *messages.CopyRecord {
 	h := r.header()
 	h.BudgetMs = 1000
-	return &messages.CopyRecord{Header: h, Extent: e, Source: source, Volume: 1, Generation: 1, Primary: workerNode}
+	return &messages.CopyRecord{Header: h, Extent: e, Source: source, Volume: 1, Generation: 1}
 }
 
 func TestCopyRecord_AppendsOnlyAVerifiedRecord(t *testing.T) {

@@ -128,7 +128,7 @@ func (w *worker) join() {
 	}
 	w.send(messages.MemberPath, w.peer(messages.MembershipPath), &messages.Greet{
 		Header: &messages.Header{}, Node: string(w.node.ID()), Incarnation: 1, Address: string(w.node.ID()),
-		RaftId: w.raftID, MaxClusterVersion: upgrade.Newest, Boot: w.raftID, Worker: w.row(),
+		RaftId: w.raftID, Boot: w.raftID, Worker: w.row(),
 	})
 	w.host().StartTimer(greetAgain, w.join)
 }

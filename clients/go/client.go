@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/api"
 )
 
 const (
@@ -273,10 +272,6 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 	if resp.StatusCode >= 300 {
 		defer resp.Body.Close()
 		return nil, c.answerError(k, resp)
-	}
-	if c.readsRelease(k) && resp.Header.Get(api.HeaderReleaseID) == "" { // an older server sends the plain file
-		_ = resp.Body.Close()
-		return nil, model.Errorf(model.CodeInvalidArgument, k.op, "%s does not support releases; upgrade it", k.server)
 	}
 	return resp, nil
 }

@@ -27,11 +27,3 @@ func TestHoldRelease_RenewsByIDAndEndsTheLease(t *testing.T) {
 	assert.JSONEq(t, `{"directory":"/m/","name":"ff","lease":"7"}`, asked()[1].Body)
 	assert.Contains(t, asked(), clienttest.Asked{Line: "DELETE /releases/leases?directory=%2Fm%2F&id=ff&lease=7"})
 }
-
-func TestInRelease_RejectsThePlainFileOfAnOlderServer(t *testing.T) {
-	c := newClient(t, clienttest.New(t), time.Minute)
-	_, err := c.Put(t.Context(), "/m/a", BytesSource([]byte("plain")), PutOptions{})
-	require.NoError(t, err)
-	_, err = c.InRelease("a").Head(t.Context(), "/m/a")
-	assert.ErrorContains(t, err, "does not support releases")
-}

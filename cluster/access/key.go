@@ -12,7 +12,7 @@ import (
 )
 
 // DefaultKeys are the access keys of a node without authentication. Each is its own secret key. Some clients reject a
-// secret as short as the second, which older versions documented.
+// secret as short as the second.
 var DefaultKeys = []string{"tiercel-dev", "tiercel"}
 
 // Key is an S3 key pair. Checking a signature needs the secret, so it is stored unhashed. Hash covers both keys.

@@ -184,7 +184,7 @@ func TestMatters_LeavesOutWhatTheArchiveItselfLogs(t *testing.T) {
 	}
 	for _, cmd := range []*messages.Command{
 		put("default"), remove("default"), {Kind: &messages.Command_MoveFile{}}, {Kind: &messages.Command_SealVolume{}},
-		{Kind: &messages.Command_MoveExtents{}},
+		{Kind: &messages.Command_MoveRecord{}},
 	} {
 		assert.True(t, UserVisible(cmd), "%v", cmd)
 	}

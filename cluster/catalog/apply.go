@@ -5,7 +5,6 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/kv"
 )
@@ -85,9 +84,6 @@ type entry struct {
 // with a code, and changes nothing except its session. An error (model.Error, internal or corrupt) means that this node
 // cannot follow the log any further: all later calls return it again.
 func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandResult, error) {
-	if c.knows < upgrade.Newest {
-		cmd = upgrade.AsSeenBy(cmd, c.knows)
-	}
 	if c.halted == nil && cmd.GetKind() == nil {
 		c.halt(model.CodeInternal, "entry %d holds a command that this version does not know; upgrade this node", index)
 	}
@@ -228,7 +224,7 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 	case *messages.Command_MoveDirectory:
 		return c.moveDirectory(e, k.MoveDirectory)
 	case *messages.Command_Expire:
-		return c.expire(e, k.Expire)
+		return c.expire(e)
 	case *messages.Command_StageExtents:
 		return c.stageExtents(e, k.StageExtents)
 	case *messages.Command_AbortUpload:
@@ -282,8 +278,6 @@ func (c *Catalog) dispatchSpace(e entry) *messages.CommandResult {
 	switch k := e.cmd.Kind.(type) {
 	case *messages.Command_RetireVolume:
 		return c.retireVolume(e, k.RetireVolume)
-	case *messages.Command_MoveExtents:
-		return c.moveExtents(k.MoveExtents)
 	case *messages.Command_MoveRecord:
 		return c.moveRecord(k.MoveRecord)
 	case *messages.Command_DropVolume:

@@ -25,12 +25,8 @@ func FuzzApply(f *testing.F) {
 		as(6, 2, 1, commitUpload(file("/u", 650), 9, 65)), as(5, 9, 9, abortUpload(9)),
 		checkHash(11, make([]byte, 16)), {},
 		setQuota("default", 5), removeQuota("default"), retireVolume(1, 1), dropVolume(1, 1),
-		moveExtents(&messages.MoveExtents{
-			Tenant: "default", Path: "/a", Version: 7, Moves: []*messages.ExtentMove{{}},
-		}),
-		{Kind: &messages.Command_RegisterWorker{
-			RegisterWorker: &messages.RegisterWorker{Node: "n", Worker: &messages.WorkerRow{}},
-		}},
+		moveRecord(&messages.Extent{Volume: 1}, &messages.Extent{}),
+		register("n", nil),
 	} {
 		f.Add([]byte(encode(f, cmd)))
 	}

@@ -17,8 +17,7 @@ import (
 // cached from the rows, in one walk. If a row is damaged or from a newer version, Err returns that.
 func New(ix kv.Index) *Catalog { return NewAs(ix, upgrade.Newest) }
 
-// NewAs returns the catalog of a program that knows cluster versions up to knows. The simulator runs older nodes with
-// it.
+// NewAs returns the catalog of a program that knows cluster versions up to knows. Tests of upgrades use it.
 func NewAs(ix kv.Index, knows uint32) *Catalog {
 	c := empty(ix, knows)
 	ix.Ascend("", func(key, value string) bool {

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -31,10 +30,6 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		r.c = catalog.New(r.ix)
 		batched := catalog.New(follower)
 		log := []*messages.Command{bootstrap(), createVolume(1, "n-1"), openSession("n-1", 1)}
-		if seed%4 == 3 { // it is upgraded on the way
-			log[0].GetBootstrap().ClusterVersion = upgrade.Pins - 1
-			log, s.upgradeAt = append(log, register("n-1", nil)), 150
-		}
 		batch := 0
 		for step := range 320 {
 			cmd := s.at(log, step)
@@ -75,8 +70,8 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		" *messages.Command_ComposeFile", "conflict *messages.Command_ComposeFile",
 		" *messages.Command_PutFile", " *messages.Command_CommitUpload", " *messages.Command_MoveFile",
 		" *messages.Command_DeleteFile", " *messages.Command_StageExtents", " *messages.Command_AbortUpload",
-		" *messages.Command_RetireVolume", " *messages.Command_MoveExtents", " *messages.Command_DropVolume",
-		"conflict *messages.Command_MoveExtents", "conflict *messages.Command_DropVolume",
+		" *messages.Command_RetireVolume", " *messages.Command_DropVolume",
+		"conflict *messages.Command_MoveRecord", "conflict *messages.Command_DropVolume",
 		"conflict *messages.Command_RetireVolume",
 		" *messages.Command_SealVolume", " *messages.Command_ReopenVolume", " *messages.Command_CheckStateHash",
 		"quota_exceeded *messages.Command_PutFile", " *messages.Command_SetQuota", " *messages.Command_RemoveQuota",
@@ -86,7 +81,6 @@ func TestCatalog_StaysConsistentUnderRandomCommands(t *testing.T) {
 		"outcome_unknown *messages.Command_PutFile", "conflict *messages.Command_MoveFile",
 		" *messages.Command_SetVersioning", "conflict *messages.Command_SetVersioning",
 		"a version expired", "a file expired", " *messages.Command_SetLifecycle", " *messages.Command_MoveRecord",
-		" *messages.Command_RaiseVersion",
 		" *messages.Command_ChangeVersion", "not_found *messages.Command_ChangeVersion",
 	} {
 		assert.NotZero(t, codes[want], "%q never happened", want)

@@ -9,9 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -25,7 +23,6 @@ type story struct {
 	next map[uint64]uint64 // sequence by session
 	// versioned adds the commands of versioning and expiry, and the paths that they treat differently.
 	versioned bool
-	upgradeAt int // step at which the cluster version is raised; 0: it begins with the newest
 }
 
 func (s *story) path() string {
@@ -281,27 +278,16 @@ func (s *story) move() *messages.Command {
 	}
 	found, _ := s.r.c.Named(named, "", 1+s.rng.IntN(40))
 	if len(found) == 0 {
-		return moveExtents(&messages.MoveExtents{Tenant: "default", Path: s.path(), Version: s.some(50)})
+		return moveRecord(&messages.Extent{Volume: s.some(5)}, &messages.Extent{})
 	}
-	first := found[s.rng.IntN(len(found))]
-	from, _ := s.r.c.Volume(first.Extent.Volume)
-	move := &messages.MoveExtents{Tenant: first.Tenant, Path: first.Path, Version: first.Version, Upload: first.Upload}
+	first := found[s.rng.IntN(len(found))].Extent
+	from, _ := s.r.c.Volume(first.Volume)
 	for _, v := range s.r.c.Volumes() {
-		if v.State != messages.VolumeState_OPEN || v.Tier != from.Tier {
-			continue
+		if v.State == messages.VolumeState_OPEN && v.Tier == from.Tier {
+			return moveRecord(first, s.r.extent(v.Id, first.BodyBytes))
 		}
-		for _, n := range found {
-			same := n.Path == first.Path && n.Tenant == first.Tenant && n.Version == first.Version
-			if same && n.Upload == first.Upload && len(move.Moves) < catalog.MaxMovesPerCommand {
-				move.Moves = append(move.Moves, moved(n.Position, n.Extent, s.r.extent(v.Id, n.Extent.BodyBytes)))
-			}
-		}
-		break
 	}
-	if s.rng.IntN(8) == 0 {
-		move.Version++
-	}
-	return moveExtents(move)
+	return moveRecord(first, first)
 }
 
 func (s *story) inSession(cmd *messages.Command) *messages.Command {
@@ -317,12 +303,5 @@ func (s *story) at(begin []*messages.Command, step int) *messages.Command {
 	if step < len(begin) {
 		return begin[step]
 	}
-	if step == s.upgradeAt {
-		return raiseVersion(upgrade.Newest)
-	}
-	for {
-		if cmd, err := upgrade.Fit(s.command(), s.r.c.Cluster().ClusterVersion); err == nil {
-			return cmd
-		}
-	}
+	return s.command()
 }

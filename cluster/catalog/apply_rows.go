@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -93,7 +92,7 @@ func (c *Catalog) derive(key, before, after string) {
 	if strings.HasPrefix(key, prefixFile) {
 		if c.schedule(key); after == "" {
 			c.scheduleWaiting(key)
-		} else if c.inStaging(key) || c.since(upgrade.Releases) && strings.Contains(key, model.UploadsDir) {
+		} else if model.InStaging(key) || strings.Contains(key, model.UploadsDir) {
 			c.renewStaging(key)
 		}
 	}

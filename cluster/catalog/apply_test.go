@@ -224,7 +224,8 @@ func TestKeepMaster_LastsUntilAnotherNodeIsMaster(t *testing.T) {
 func TestRegisterWorker_LastIncarnationSpeaks(t *testing.T) {
 	register := func(node, address string, incarnation uint64) *messages.Command {
 		return &messages.Command{Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{
-			Node: node, Worker: &messages.WorkerRow{Address: address, Incarnation: incarnation},
+			Node:   node,
+			Worker: &messages.WorkerRow{Address: address, Incarnation: incarnation, MaxClusterVersion: upgrade.Newest},
 		}}}
 	}
 	r := newRig(t)

@@ -10,7 +10,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -20,10 +19,10 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 	if checkOwner(tenant) != nil {
 		return refuse("bad_tenant")
 	}
-	if model.CheckStoredPath(path) != nil || len(path) > model.MaxPathBytes && !c.since(model.LongPathsSince) {
+	if model.CheckStoredPath(path) != nil {
 		return refuse("bad_path")
 	}
-	if model.IsReleaseRow(path) && c.since(upgrade.Releases) {
+	if model.IsReleaseRow(path) {
 		return refuse("release_row")
 	}
 	return nil
@@ -32,7 +31,7 @@ func (c *Catalog) checkName(tenant, path string) *messages.CommandResult {
 // checkAttributes refuses a file with attributes that a row must not have.
 func (c *Catalog) checkAttributes(e entry, file *messages.FileAttributes) *messages.CommandResult {
 	path := file.GetPath()
-	if file.GetLinkStamp() != nil && c.since(upgrade.Releases) && model.CheckStoredPath(path) == nil {
+	if file.GetLinkStamp() != nil && model.CheckStoredPath(path) == nil {
 		path = release.UserPath(path) // receiveReleaseFile decides
 	}
 	if refused := c.checkName(file.GetTenant(), path); refused != nil && !c.refills(e, file) {

@@ -122,9 +122,7 @@ func (c *Catalog) masterStarted(e entry, started *messages.MasterStarted) *messa
 		row.NextVolume += min(started.Skip, MaxSkip)
 		skipReplicaGens(row, row.NextReplicaGen+min(started.Skip, MaxSkip))
 	}
-	if c.since(2) {
-		row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.index})
-	}
+	row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.index})
 	if n := len(row.TermStarts); n > maxTermStarts {
 		row.TermStarts = row.TermStarts[n-maxTermStarts:]
 	}
@@ -192,13 +190,7 @@ func (c *Catalog) raiseVersion(e entry, raise *messages.RaiseVersion) *messages.
 	}
 	row := c.nextCluster()
 	row.ClusterVersion = version
-	if len(row.TermStarts) == 0 { // version 1 has no term starts
-		row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: row.Term, Index: e.index})
-	}
-	converts := !c.since(upgrade.Pins) && version >= upgrade.Pins
-	if c.setCluster(row); converts {
-		c.beginAccount(e)
-	}
+	c.setCluster(row)
 	c.record(e, messages.EventRow_VERSION_RAISED, &event{Number: uint64(version)})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }

@@ -11,11 +11,8 @@ import (
 type event = messages.EventRow
 
 // record adds an event and removes the oldest if there are too many. Events are state: a change of what is recorded
-// needs a new cluster version.
+// is a change of the format.
 func (c *Catalog) record(e entry, kind messages.EventRow_Kind, row *event) {
-	if !c.since(events.Version) {
-		return
-	}
 	row.Id, row.Kind, row.AtUnixMs = c.event.GetId()+1, kind, e.cmd.ProposedUnixMs
 	if events.Routine(row) || events.Repeats(c.event, row) {
 		return

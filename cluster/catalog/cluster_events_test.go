@@ -18,17 +18,6 @@ func eventIDs(c *catalog.Catalog, after *uint64, limit uint32) (ids []uint64) {
 	return ids
 }
 
-func TestEvents_BeginWhenAllNodesKnowThem(t *testing.T) {
-	r := emptyRig(t)
-	first := bootstrap()
-	first.GetBootstrap().ClusterVersion = 3
-	r.mustDo(first)
-	r.mustDo(register("n-1", nil))
-	require.Empty(t, eventIDs(r.c, nil, 9), "an older node would have another state")
-	r.mustDo(raiseVersion(4))
-	assert.Equal(t, []uint64{1}, eventIDs(r.c, nil, 9))
-}
-
 func TestEvents_FilesAndRepeatedCommandsLeaveNone(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(masterStarted("n-1", 7))

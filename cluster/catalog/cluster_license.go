@@ -71,11 +71,7 @@ func (c *Catalog) setLicense(e entry, set *messages.SetLicense) *messages.Comman
 // earlier time was wrong.
 func (c *Catalog) noteLicenseTime(e entry, note *messages.NoteLicenseTime) *messages.CommandResult {
 	old := c.cluster.GetLicense()
-	judge := license.Note
-	if !c.since(2) {
-		judge = license.NoteMonotonic
-	}
-	if next := judge(old, note.GetAtUnixMs()); next != nil {
+	if next := license.Note(old, note.GetAtUnixMs()); next != nil {
 		row := c.nextCluster()
 		row.License = next
 		c.setCluster(row)

@@ -35,9 +35,6 @@ func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.Comm
 		c.scan(prefixFile)
 	}
 	c.setCluster(row)
-	if c.expiry.StepMs != 0 {
-		c.expireWithin(row.Settings.UploadExpirySeconds)
-	}
 	return &messages.CommandResult{Version: e.index}
 }
 

@@ -44,8 +44,8 @@
 //	           timestamps                             current at a given time
 //	release    content expiry leases publish read     how a directory is published, and how long its releases and
 //	           staging                                staging directories stay
-//	lifecycle  deadlines eviction expiry expiry_v4    when files, versions and uploads expire or are evicted
-//	space      compaction compaction_v4 garbage pins  which records are live, and when a volume may be dropped
+//	lifecycle  deadlines eviction expiry              when files, versions and uploads expire or are evicted
+//	space      compaction garbage pins                which records are live, and when a volume may be dropped
 //	           records tiers
 //	tenant     charges quotas shares survey           what a file is charged, and whether it fits its tenant's quota
 //	link       dates feed missing queue read receive  which changes are sent to a linked cluster, or accepted from it
@@ -57,6 +57,6 @@
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,
 // cluster/release (the layout of releases), cluster/replication (which volumes can be read), cluster/inventory,
 // cluster/tier, cluster/license (what a licence allows; it verifies no signature), cluster/quota (what a file counts),
-// cluster/settings (which settings are shares), cluster/upgrade (which version brought what), messages and store/kv.
+// cluster/settings (which settings are shares), cluster/upgrade (cluster versions), messages and store/kv.
 // Its tests also import cluster/affected.
 package catalog

@@ -5,7 +5,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -73,7 +72,7 @@ func (c *Catalog) putShared(e entry, put *messages.PutFile, old *messages.FileRo
 	file := put.File
 	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
 	charge, saved := uint64(0), quota.Usage{}
-	if c.inStaging(file.Path) && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
+	if model.InStaging(file.Path) && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
 		charge, saved.Bytes = source.SharedCharge, quota.Charge(c.cluster, file.Tier, file.SizeBytes)
 	}
 	if refused := c.checkReplace(file, old, saved); refused != nil {
@@ -89,7 +88,7 @@ func (c *Catalog) putShared(e entry, put *messages.PutFile, old *messages.FileRo
 	row := c.newRow(e, file)
 	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
 	row.SharedCharge = charge
-	c.share(row, e.index)
+	c.share(row)
 	return c.replaceFile(e, file, fileKey(file.Tenant, file.Path), old, row)
 }
 
@@ -197,7 +196,7 @@ func (c *Catalog) checkReplace(
 	case !sameContent(file, old):
 		return c.checkQuota(file.Tenant, more.Minus(c.freedBy(file.Tenant, file.Path, old)))
 	case file.LinkStamp == nil: // the metadata stays, and so does its charge
-		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(c.cluster, file.Meta)
+		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(file.Meta)
 	}
 	return c.checkQuota(file.Tenant, more.Minus(c.charged(old)))
 }
@@ -206,7 +205,7 @@ func (c *Catalog) checkReplace(
 func (c *Catalog) newRow(e entry, file *messages.FileAttributes) *messages.FileRow {
 	row := &c.file
 	row.Reset()
-	row.Version, row.AgesFromMs = e.index, c.born()
+	row.Version, row.AgesFromMs = e.index, c.expiry.RunningMs
 	row.SetAttributes(file)
 	if charge := quota.Charge(c.cluster, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
 		row.ChargedBytes = uint64(charge)
@@ -227,7 +226,7 @@ func (c *Catalog) replaceFile(
 		// its tags may have changed while the content was copied
 		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
 	}
-	if sameContent(file, old) && c.since(upgrade.Pins) {
+	if sameContent(file, old) {
 		row.AgesFromMs = old.AgesFromMs
 	}
 	switch {

@@ -192,3 +192,9 @@ func TestPutFile_ChecksEveryExtentAgainstTheVolumeRow(t *testing.T) {
 		})
 	}
 }
+
+func TestPutFile_AcceptsThePathOfTheLongestS3Key(t *testing.T) {
+	r, longest := newRig(t), "/"+strings.Repeat("x", model.MaxStoredPathBytes-1)
+	r.mustDo(r.put(longest))
+	r.refuses(model.CodeInvalidArgument, r.put(longest+"x"))
+}

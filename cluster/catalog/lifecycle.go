@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,33 +74,6 @@ func (c *Catalog) setKeep(tenant, prefix string, seconds *uint64) {
 	rules, _ := c.lifecycle[tenant].After(set)
 	c.storeRules(tenant, prefix, rules)
 }
-
-// beginAccount converts the state when the cluster reaches version 5. Expire does the part that grows with the files.
-func (c *Catalog) beginAccount(e entry) {
-	x := c.expiry
-	x.RunningMs++ // so that the age of a new row is not 0, which marks an old one
-	x.UnindexedFrom, x.UpgradedMs, x.UpgradedUnixMs = prefixFile, x.RunningMs, e.cmd.ProposedUnixMs
-	x.StepMs, x.Uploads = 0, false
-	c.expiryChanged = true
-	for _, tenant := range slices.Sorted(maps.Keys(c.rules)) {
-		for _, rule := range c.Rules(tenant, "/") {
-			if rule.KeepSeconds != 0 || c.ruleFor(tenant, strings.TrimSuffix(rule.Prefix, "/")) != nil {
-				c.setKeep(tenant, rule.Prefix, new(rule.KeepSeconds))
-			}
-			rule = proto.CloneOf(rule)
-			rule.KeepSeconds = 0
-			c.setRule(tenant, rule)
-		}
-	}
-	c.scan(prefixFile)
-	if cluster := c.nextCluster(); cluster.Settings != nil && cluster.Settings.BackupKeepSeconds == 0 {
-		cluster.Settings.BackupKeepSeconds = backupKeepAtUpgrade
-		c.setCluster(cluster)
-	}
-}
-
-// backupKeepAtUpgrade is the value that an upgraded cluster gets for backup.keep_seconds.
-const backupKeepAtUpgrade = 24 * 3600
 
 // rulesPerPage keeps a page of rules with their sources within one message.
 const rulesPerPage = 100

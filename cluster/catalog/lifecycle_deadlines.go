@@ -7,7 +7,6 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -36,18 +35,11 @@ func (c *Catalog) due(at uint64) bool { return at != 0 && at <= c.expiry.Running
 
 // planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
 func (c *Catalog) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
-	if model.IsReleaseRow(path) || c.inStaging(path) && !model.InRecordsDir(path) {
+	if model.IsReleaseRow(path) || model.InStaging(path) && !model.InRecordsDir(path) {
 		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
 	}
-	born := int64(row.AgesFromMs)
-	if x := c.expiry; born == 0 && x.UpgradedUnixMs != 0 {
-		born = int64(x.UpgradedMs)
-		if !row.Old() && row.ModifiedUnixMs > 0 {
-			born -= max(0, x.UpgradedUnixMs-row.ModifiedUnixMs)
-		}
-	}
 	return rules.Plan(lifecycle.File{
-		Path: path, Row: row, BornMs: born, Versioned: c.ruleFor(tenant, path) != nil,
+		Path: path, Row: row, BornMs: int64(row.AgesFromMs), Versioned: c.ruleFor(tenant, path) != nil,
 	}, c.cluster.GetSettings().GetUploadExpirySeconds())
 }
 
@@ -89,8 +81,7 @@ func (c *Catalog) scheduled(tenant, path string) bool {
 	if place, _ := release.Parse(path); place.Kind == release.KindFile {
 		return false
 	}
-	return c.since(upgrade.Pins) && (c.scans > 0 || c.lifecycle[tenant] != nil || model.InRecordsDir(path)) ||
-		c.inStaging(path)
+	return c.scans > 0 || c.lifecycle[tenant] != nil || model.InRecordsDir(path) || model.InStaging(path)
 }
 
 // schedule replaces the deadlines of the file row at a key by those of its present plan.
@@ -157,7 +148,7 @@ func (c *Catalog) lastBefore(prefix, removed string) (last string) {
 
 // scan makes Expire schedule all file rows with a key prefix again.
 func (c *Catalog) scan(prefix string) {
-	if !c.since(upgrade.Pins) || !c.has(prefix) {
+	if !c.has(prefix) {
 		return
 	}
 	if !c.exists(prefixScan + prefix) {

@@ -48,7 +48,7 @@ func (c *Catalog) relieves(e entry, row *messages.FileRow, needs map[string]uint
 	var freed []*messages.Extent
 	for _, x := range c.Extents(row) {
 		bytes := x.RecordBytes
-		if c.since(6) && c.shared(row, x) {
+		if c.shared(row, x) {
 			bytes = 0
 		} else {
 			freed = append(freed, x)
@@ -116,6 +116,6 @@ func (c *Catalog) keptByCopies(row *messages.FileRow) bool {
 		}
 		return false
 	}
-	return c.since(6) && len(row.Extents) > 0 &&
+	return len(row.Extents) > 0 &&
 		!slices.ContainsFunc(row.Extents, func(x *messages.Extent) bool { return !kept(x) })
 }

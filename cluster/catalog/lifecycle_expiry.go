@@ -11,7 +11,6 @@ import (
 
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -34,25 +33,13 @@ func (c *Catalog) Evictable() bool { return c.has(dueEvict) }
 
 // tick advances the expiry clock to the time of a command. A hash check needs the state of the entry before it.
 func (c *Catalog) tick(cmd *messages.Command) {
-	if cmd.RunningMs > c.expiry.RunningMs && cmd.GetCheckStateHash() == nil && c.since(upgrade.Pins) {
+	if cmd.RunningMs > c.expiry.RunningMs && cmd.GetCheckStateHash() == nil && c.cluster != nil {
 		c.expiry.RunningMs, c.expiryChanged = min(cmd.RunningMs, 1<<60), true
 	}
 }
 
-// born returns AgesFromMs for a file that is stored now.
-func (c *Catalog) born() uint64 {
-	if c.since(upgrade.Pins) {
-		return c.expiry.RunningMs
-	}
-	return 0
-}
-
-// ExpireAfter returns how far the expiry clock may advance before the master must log an Expire, or 0 if none is
-// needed.
+// ExpireAfter returns how far the expiry clock may advance before the master must log an Expire.
 func (c *Catalog) ExpireAfter() time.Duration {
-	if !c.since(upgrade.Pins) {
-		return c.expireAfterV4()
-	}
 	if c.expiryBusy() {
 		return time.Millisecond
 	}
@@ -71,7 +58,7 @@ func (c *Catalog) ExpireAfter() time.Duration {
 			by(at)
 		}
 	}
-	for _, pin := range c.cluster.Pins {
+	for _, pin := range c.cluster.GetPins() {
 		by(pin.ExpiresAtMs)
 	}
 	if !proto.Equal(x.Totals, x.Reported) {
@@ -85,16 +72,12 @@ func (c *Catalog) expiryBusy() bool {
 	key, _ := c.seek(dueRemove)
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.expiry
-	return c.due(at) || c.scans > 0 || c.garbage > 0 || x.UnindexedFrom != "" || x.Cursor != "" || x.Unlinked
+	return c.due(at) || c.scans > 0 || c.garbage > 0 || x.Cursor != "" || x.Unlinked
 }
 
 // expire does a bounded part of each kind of work that is due.
-func (c *Catalog) expire(e entry, expire *messages.Expire) *messages.CommandResult {
-	if !c.since(upgrade.Pins) {
-		return c.expireV4(e, expire)
-	}
+func (c *Catalog) expire(e entry) *messages.CommandResult {
 	c.expiryChanged = true
-	c.indexRows(2 * expiryRowsPerEntry)
 	c.scanRows(expiryRowsPerEntry)
 	c.expireRows(e)
 	c.expirePins()
@@ -217,12 +200,10 @@ func recordOf(path string) string {
 // noteUpload lets a new record or part of a multipart upload begin to age. A part also renews its record.
 func (c *Catalog) noteUpload(file *messages.FileAttributes, row *messages.FileRow) {
 	path := recordOf(file.Path)
-	if path == "" || !c.since(3) {
+	if path == "" {
 		return
 	}
-	c.expiry.Uploads = !c.since(upgrade.Pins)
-	c.expireWithin(c.cluster.GetSettings().GetUploadExpirySeconds())
-	row.AgesFromMs = c.agesFrom()
+	row.AgesFromMs = c.expiry.RunningMs
 	if record := c.fileAt(fileKey(file.Tenant, path)); record != nil {
 		record.AgesFromMs = row.AgesFromMs
 		c.setRow(fileKey(file.Tenant, path), record)

@@ -10,149 +10,112 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-func expire(elapsed time.Duration) *messages.Command {
-	return &messages.Command{
-		Kind: &messages.Command_Expire{Expire: &messages.Expire{ElapsedMs: uint64(elapsed.Milliseconds())}},
-	}
+func expire() *messages.Command {
+	return &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{}}}
 }
 
 // pass logs what a master logs during this time.
 func (r *rig) pass(d time.Duration) {
-	for step := r.c.ExpireAfter(); step > 0 && step <= d; step = r.c.ExpireAfter() {
+	for step := r.c.ExpireAfter(); step <= d; step = r.c.ExpireAfter() {
 		r.mustDo(r.expire(step))
 		d -= step
 	}
-	if d > 0 && r.c.Cluster().ClusterVersion >= upgrade.Pins { // the next command would carry this time
+	if d > 0 { // the next command would carry this time
 		r.mustDo(r.expire(d))
 	}
 }
 
 // expire returns the Expire that a master logs after this time.
 func (r *rig) expire(elapsed time.Duration) *messages.Command {
-	cmd := expire(elapsed)
+	cmd := expire()
 	cmd.RunningMs = r.c.Expiry().RunningMs + uint64(elapsed.Milliseconds())
 	return cmd
 }
 
-// eachExpiry runs a test with the rules of cluster version 4, and with the present ones.
-func eachExpiry(t *testing.T, test func(t *testing.T, r *rig, steps bool)) {
-	t.Run("version 4", func(t *testing.T) { test(t, rigOfVersion(t, 4, "c-1"), true) })
-	t.Run("newest", func(t *testing.T) { test(t, newRig(t), false) })
-}
-
 func TestExpire_RemovesOldVersionsByTheirOwnRuleAndNeverEarly(t *testing.T) {
-	eachExpiry(t, func(t *testing.T, r *rig, steps bool) {
-		if steps {
-			assert.Zero(t, r.c.ExpireAfter(), "nothing can expire")
-		}
-		r.mustDo(versioning("/", enabled))
-		r.mustDo(versioning("/m/", enabled, 100))
-		for _, path := range []string{"/a", "/m/deleted", "/m/replaced", "/z"} {
-			r.mustDo(r.put(path, 1))
-		}
-		before := r.moment("/", math.MaxInt64).AtUnixUs
-		r.pass(time.Hour)
-		for _, path := range []string{"/a", "/m/replaced", "/z"} {
-			r.mustDo(r.put(path, 2))
-		}
-		r.mustDo(deleteFile("/m/deleted", nil))
-		r.mustDo(dated(1<<50, expire(24*time.Hour))) // counts time from before these writes, on a wrong date
-		r.pass(99 * time.Second)
-		assert.Len(t, r.at("/", before), 4, "a version expired early")
+	r := newRig(t)
+	r.mustDo(versioning("/", enabled))
+	r.mustDo(versioning("/m/", enabled, 100))
+	for _, path := range []string{"/a", "/m/deleted", "/m/replaced", "/z"} {
+		r.mustDo(r.put(path, 1))
+	}
+	before := r.moment("/", math.MaxInt64).AtUnixUs
+	r.pass(time.Hour)
+	for _, path := range []string{"/a", "/m/replaced", "/z"} {
+		r.mustDo(r.put(path, 2))
+	}
+	r.mustDo(deleteFile("/m/deleted", nil))
+	r.mustDo(dated(1<<50, expire())) // on a wrong date
+	r.pass(99 * time.Second)
+	assert.Len(t, r.at("/", before), 4, "a version expired early")
 
-		r.pass(30 * time.Second)
-		assert.Equal(t, []string{"/a=2", "/a=1", "/m/replaced=2", "/z=2", "/z=1"}, r.versions())
-		assert.Contains(t, r.moment("/", before).Error.GetMessage(), "/ has all versions only since")
-		assert.Contains(t, r.moment("/m/", before).Error.GetMessage(), "/m/ has all versions only since")
-	})
+	r.pass(30 * time.Second)
+	assert.Equal(t, []string{"/a=2", "/a=1", "/m/replaced=2", "/z=2", "/z=1"}, r.versions())
+	assert.Contains(t, r.moment("/", before).Error.GetMessage(), "/ has all versions only since")
+	assert.Contains(t, r.moment("/m/", before).Error.GetMessage(), "/m/ has all versions only since")
 }
 
 func TestExpire_DoesBoundedWorkAndContinues(t *testing.T) {
-	eachExpiry(t, func(t *testing.T, r *rig, _ bool) {
-		r.mustDo(versioning("/", enabled, 1))
-		r.load(1502, func(i int) *messages.Command { return r.put(fmt.Sprint("/", i%2), 1) })
-		for range 8 {
-			assert.LessOrEqual(t, r.mustDo(r.expire(time.Second)).Id, uint64(1000))
-		}
-		assert.Equal(t, []string{"/0=1", "/1=1"}, r.versions())
-	})
+	r := newRig(t)
+	r.mustDo(versioning("/", enabled, 1))
+	r.load(1502, func(i int) *messages.Command { return r.put(fmt.Sprint("/", i%2), 1) })
+	r.mustDo(r.expire(2 * time.Second))
+	assert.Greater(t, len(r.versions()), 2, "one entry has removed all versions")
+	r.pass(time.Second)
+	assert.Equal(t, []string{"/0=1", "/1=1"}, r.versions())
 }
 
 func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
-	eachExpiry(t, func(t *testing.T, r *rig, steps bool) {
-		s := settings.Defaults()
-		s.UploadExpirySeconds = 3600
-		r.mustDo(withSettings(s))
-		for _, path := range []string{
-			"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1",
-		} {
-			r.mustDo(r.put(model.RecordsDir+path, 1))
-		}
-		r.mustDo(r.put("/file", 1))
-		r.pass(59 * time.Minute)
-		assert.Len(t, r.versions(), 6, "only the part without an upload is gone")
-		r.mustDo(r.put(model.PartsDir+"busy/2", 1))
-		r.pass(59 * time.Minute)
-		assert.Equal(t, []string{
-			"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1",
-		}, r.versions())
-		r.pass(10 * time.Minute)
-		assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
-		if steps {
-			assert.Zero(t, r.c.ExpireAfter(), "an idle cluster logs nothing")
-		}
-	})
+	r := newRig(t)
+	s := settings.Defaults()
+	s.UploadExpirySeconds = 3600
+	r.mustDo(withSettings(s))
+	for _, path := range []string{
+		"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1",
+	} {
+		r.mustDo(r.put(model.RecordsDir+path, 1))
+	}
+	r.mustDo(r.put("/file", 1))
+	r.pass(59 * time.Minute)
+	assert.Len(t, r.versions(), 6, "only the part without an upload is gone")
+	r.mustDo(r.put(model.PartsDir+"busy/2", 1))
+	r.pass(59 * time.Minute)
+	assert.Equal(t, []string{
+		"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1",
+	}, r.versions())
+	r.pass(10 * time.Minute)
+	assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
 }
 
 func TestExpire_WithoutALimitKeepsUploadsButFreesPartsWithoutAnUpload(t *testing.T) {
-	eachExpiry(t, func(t *testing.T, r *rig, _ bool) {
-		r.mustDo(versioning("/", enabled)) // its rule does not apply to uploads
-		s := settings.Defaults()
-		s.UploadExpirySeconds = 0
-		r.mustDo(withSettings(s))
-		for _, path := range []string{"uploads/u", "parts/u/1", "parts/u/1", "parts/ended/1"} {
-			r.mustDo(r.put(model.RecordsDir+path, 1))
-		}
-		r.pass(15 * time.Minute)
-		assert.Equal(t, []string{"/.s3/parts/u/1=1", "/.s3/uploads/u=1"}, r.versions())
-	})
+	r := newRig(t)
+	r.mustDo(versioning("/", enabled)) // its rule does not apply to uploads
+	s := settings.Defaults()
+	s.UploadExpirySeconds = 0
+	r.mustDo(withSettings(s))
+	for _, path := range []string{"uploads/u", "parts/u/1", "parts/u/1", "parts/ended/1"} {
+		r.mustDo(r.put(model.RecordsDir+path, 1))
+	}
+	r.pass(15 * time.Minute)
+	assert.Equal(t, []string{"/.s3/parts/u/1=1", "/.s3/uploads/u=1"}, r.versions())
 }
 
 func TestExpire_GetsPastVersionsThatStay(t *testing.T) {
-	eachExpiry(t, func(t *testing.T, r *rig, steps bool) {
-		r.mustDo(versioning("/always/", enabled))
-		r.mustDo(versioning("/long/", enabled, 3600))
-		r.mustDo(versioning("/short/", enabled, 3600))
-		r.mustDo(versioning("/short/", enabled, 1))
-		if steps {
-			assert.Equal(t, time.Second, r.c.ExpireAfter(), "a shorter limit applies immediately")
-		}
-		r.mustDo(r.put("/always/a"))
-		r.mustDo(r.put("/always/a"))
-		id := r.mustDo(r.put("/short/a")).Version
-		r.mustDo(r.put("/short/a"))
-		r.load(1100, func(int) *messages.Command { return r.put("/long/a") })
-		r.pass(6 * time.Second)
-		assert.Nil(t, r.c.Version("default", "/short/a", id), "the round never reaches this version")
-	})
-}
-
-// The steps of the clock become shorter between two versions. They must still expire in order.
-func TestExpire_KeepsADeleteMarkerWhileItHidesAVersion(t *testing.T) {
-	r := rigOfVersion(t, 4, "c-1")
-	r.mustDo(versioning("/", enabled))
-	r.mustDo(r.put("/a", 1))
-	r.mustDo(r.put("/a", 2))
-	r.mustDo(versioning("/", enabled, 1))
-	r.mustDo(deleteFile("/a", nil))
-	r.pass(10 * time.Second)
-	assert.Equal(t, []string{"/a=deleted", "/a=2", "/a=1"}, r.versions(), "no version expires before an older one")
-	r.pass(time.Minute)
-	assert.Empty(t, r.versions())
+	r := newRig(t)
+	r.mustDo(versioning("/always/", enabled))
+	r.mustDo(versioning("/long/", enabled, 3600))
+	r.mustDo(versioning("/short/", enabled, 3600))
+	r.mustDo(versioning("/short/", enabled, 1))
+	r.mustDo(r.put("/always/a"))
+	r.mustDo(r.put("/always/a"))
+	id := r.mustDo(r.put("/short/a")).Version
+	r.mustDo(r.put("/short/a"))
+	r.load(1100, func(int) *messages.Command { return r.put("/long/a") })
+	r.pass(6 * time.Second)
+	assert.Nil(t, r.c.Version("default", "/short/a", id), "the round never reaches this version")
 }
 
 func withSettings(s *messages.Settings) *messages.Command {

@@ -11,7 +11,6 @@ import (
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -310,25 +309,6 @@ func TestLifecycle_ADryRunCountsAndChangesNothing(t *testing.T) {
 	assert.Equal(t, []uint64{2, 15, 1, 10},
 		[]uint64{effect.Covered.Files, effect.Covered.Bytes, effect.Expired.Files, effect.Expired.Bytes})
 	assert.Equal(t, before, r.rows())
-}
-
-func TestUpgrade_KeepsTheLimitsOfVersionsAndTheAgeOfFiles(t *testing.T) {
-	r := rigOfVersion(t, upgrade.Pins-1, "c-1")
-	r.mustDo(versioning("/v/", enabled, 100))
-	r.mustDo(versioning("/v/always/", enabled, 0))
-	for _, path := range []string{"/v/a", "/v/a", "/v/always/a", "/v/always/a", "/c/old"} {
-		r.mustDo(r.put(path, 1))
-	}
-	young := r.put("/c/young", 1)
-	young.GetPutFile().File.ModifiedUnixMs = 3_000_000
-	r.mustDo(young)
-	r.mustDo(dated(3_600_000, raiseVersion(upgrade.Pins)))
-	assert.Equal(t, []uint64{100, 0}, []uint64{r.keepOf("/v/"), r.keepOf("/v/always/")})
-	r.mustDo(expireAfter("/c/", 1800))
-	r.pass(99 * time.Second)
-	assert.Equal(t, []string{"/c/young=1", "/v/a=1", "/v/a=1", "/v/always/a=1", "/v/always/a=1"}, r.versions())
-	r.pass(time.Hour)
-	assert.Equal(t, []string{"/v/a=1", "/v/always/a=1", "/v/always/a=1"}, r.versions())
 }
 
 func TestEvict_DoesNotOvertakeALink(t *testing.T) {

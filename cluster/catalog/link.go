@@ -55,7 +55,7 @@ func (c *Catalog) linkNamed(ref *messages.LinkRef) *linkEnd {
 
 // linkOver returns the link that replicates a path of users, or nil.
 func (c *Catalog) linkOver(tenant, path string) *linkEnd {
-	if len(c.links) == 0 || model.InReleasesDir(path) || c.inStaging(path) {
+	if len(c.links) == 0 || model.InReleasesDir(path) || model.InStaging(path) {
 		return nil
 	}
 	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
@@ -109,20 +109,13 @@ func (c *Catalog) changeLink(e entry, change *messages.ChangeLink) *messages.Com
 	case *messages.ChangeLink_Dial:
 		l.row.Dial = k.Dial
 	case *messages.ChangeLink_Report:
-		tooOld := l.row.Report.Peer != nil && !c.sendsReleases(l)
 		noteReport(l.row.Report, k.Report, e.cmd.ProposedUnixMs)
-		if tooOld && c.sendsReleases(l) && c.nextLinkedRecord(l.row.Scope, "") != "" {
-			c.requestWalk(l) // earlier walks have left out the records
-		}
 		c.forgetWithdrawn(l, k.Report.GetPeer())
 		if link.Verifies(k.Report.GetWalk(), c.cluster.ClusterId, c.linkOrigin()) {
 			l.row.VerifiedOrigin = c.linkOrigin()
 		}
 		if l.row.VerifiedOrigin == c.linkOrigin() {
-			l.row.ReceivedUntilUnixMs = l.row.Report.Peer.GetSentUntilUnixMs()
-			if c.since(6) {
-				l.row.ReceivedUntilUnixMs = link.ReceivedUntil(l.row.Report)
-			}
+			l.row.ReceivedUntilUnixMs = link.ReceivedUntil(l.row.Report)
 		}
 	case *messages.ChangeLink_Offer:
 		return c.applyOffer(e, l, k.Offer.GetEntries())
@@ -178,7 +171,7 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 		c.removeLink(old)
 	case len(c.links) >= link.MaxLinks:
 		return refuse("links_full", "links", strconv.Itoa(link.MaxLinks))
-	case c.since(6) && c.linksOf(scope.Tenant) >= link.MaxLinksPerTenant:
+	case c.linksOf(scope.Tenant) >= link.MaxLinksPerTenant:
 		return refuse("tenant_links_full", "tenant", scope.Tenant, "links", strconv.Itoa(c.linksOf(scope.Tenant)))
 	}
 	l := &linkEnd{row: &messages.LinkRow{
@@ -194,7 +187,6 @@ func (c *Catalog) createLink(e entry, asked *messages.LinkRow) *messages.Command
 	c.links = append(c.links, l)
 	slices.SortFunc(c.links, func(a, b *linkEnd) int { return strings.Compare(a.key(), b.key()) })
 	c.touch(l)
-	c.expireWithin(0)
 	c.record(e, messages.EventRow_LINK_ADDED, &event{Subject: scope.Name})
 	return &messages.CommandResult{Version: e.index, Created: true}
 }
@@ -206,7 +198,6 @@ func (c *Catalog) removeLink(l *linkEnd) {
 	c.remove(l.key())
 	c.links = slices.DeleteFunc(c.links, func(other *linkEnd) bool { return other == l })
 	c.expiry.Unlinked, c.expiryChanged = true, true
-	c.expireWithin(0)
 	c.scanLinked(l)
 }
 
@@ -220,8 +211,8 @@ func (c *Catalog) scanLinked(l *linkEnd) {
 // tombstoneSweepMs is how often the tombstones of a link are checked for their age.
 const tombstoneSweepMs = 24 * 3600 * 1000
 
-// expireLinked is one step of Expire among the rows of links. It returns how many rows it has removed.
-func (c *Catalog) expireLinked(e entry, key string) (removed uint64) {
+// expireLinked is one step of Expire among the rows of links.
+func (c *Catalog) expireLinked(e entry, key string) {
 	x := c.expiry
 	x.Cursor = key + "\x00"
 	l := c.findLink(func(s *messages.LinkScope) bool { return strings.HasPrefix(key, idKey(prefixLinked, s.Id)) })
@@ -229,7 +220,7 @@ func (c *Catalog) expireLinked(e entry, key string) (removed uint64) {
 		path, isTombstone := strings.CutPrefix(key, l.tombstoneKey(""))
 		if !isTombstone || x.RunningMs < l.row.SweptMs+tombstoneSweepMs {
 			x.Cursor, _ = successor(l.root())
-			return 0
+			return
 		}
 		if next, _ := c.seek(x.Cursor); !strings.HasPrefix(next, l.tombstoneKey("")) {
 			l.row.SweptMs = x.RunningMs
@@ -237,12 +228,11 @@ func (c *Catalog) expireLinked(e entry, key string) (removed uint64) {
 		}
 		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
 		if row := c.fileAt(key); !c.older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
-			c.since(5) && link.InFuture(row.LinkStamp, e.cmd.ProposedUnixMs) {
-			return 0
+			link.InFuture(row.LinkStamp, e.cmd.ProposedUnixMs) {
+			return
 		}
 	}
 	c.remove(key)
-	return 1
 }
 
 // links checks that the queues of each link agree with its pending rows and its counts.

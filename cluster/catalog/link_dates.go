@@ -27,7 +27,7 @@ func (l *linkEnd) pendingFiles() uint64 {
 func (c *Catalog) noteLinkClock(l *linkEnd, now int64) {
 	row, pending := l.row, l.pendingFiles()
 	switch {
-	case !c.since(6), pending == 0 && row.LatestUnixMs == 0:
+	case pending == 0 && row.LatestUnixMs == 0:
 		return
 	case pending == 0:
 		row.LatestUnixMs = 0

@@ -11,9 +11,9 @@ import (
 	"tiercel/messages"
 )
 
-// linkedAtVersions returns two clusters with a two-way link, and the true time in unix milliseconds.
-func linkedAtVersions(t *testing.T, versionA, versionB uint32) (a, b *rig, now int64) {
-	a, b = rigOfVersion(t, versionA, "a"), rigOfVersion(t, versionB, "b")
+// linkedBothWays returns two clusters with a two-way link, and the true time in unix milliseconds.
+func linkedBothWays(t *testing.T) (a, b *rig, now int64) {
+	a, b = rigOf(t, "a"), rigOf(t, "b")
 	for r, peer := range map[*rig]string{a: "b", b: "a"} {
 		r.mustDo(createLink(&messages.LinkScope{
 			Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: true, Founder: "a",
@@ -25,9 +25,8 @@ func linkedAtVersions(t *testing.T, versionA, versionB uint32) (a, b *rig, now i
 func TestLink_TheLaterWriteWinsAfterAClockThatWasAhead(t *testing.T) {
 	for _, ahead := range []time.Duration{5 * time.Minute, time.Hour, 30 * day, 10 * year} {
 		for _, path := range []string{"/m/other", "/m/same"} {
-			a, b, now := linkedAtVersions(t, 4, 5)
+			a, b, now := linkedBothWays(t)
 			a.mustDo(dated(now+ahead.Milliseconds(), a.put("/m/same", 10)))
-			a.mustDo(raiseVersion(5))
 			ship(a, b)
 			for _, sites := range [][2]*rig{{a, b}, {b, a}, {b, a}, {a, b}} {
 				early, late := sites[0], sites[1]
@@ -51,35 +50,14 @@ func TestLink_TheLaterWriteWinsAfterAClockThatWasAhead(t *testing.T) {
 	}
 }
 
-func TestLink_AgreesWithAPeerOfVersionFourAfterAClockThatWasAhead(t *testing.T) {
-	for _, versions := range [][2]uint32{{4, 5}, {5, 4}} {
-		a, b, now := linkedAtVersions(t, versions[0], versions[1])
-		a.mustDo(dated(now+year.Milliseconds(), a.put("/m/f", 10)))
-		ship(a, b)
-		for i, r := range []*rig{b, a, a, b} { // each knows of the one before
-			r.mustDo(dated(now+int64(i), r.put("/m/f", bodies(2+i)...)))
-			ship(a, b)
-			ship(b, a)
-			assert.Equal(t, []string{fmt.Sprint("/m/f=", 20+10*i)}, a.filesAndConflicts())
-			assert.Equal(t, a.filesAndConflicts(), b.filesAndConflicts())
-		}
-		a.mustDo(dated(now+1000, a.put("/m/f", 10)))
-		b.mustDo(dated(now+2000, b.put("/m/f", 20)))
-		ship(a, b)
-		ship(b, a)
-		assert.Equal(t, a.c.Version("default", "/m/f", 0).SizeBytes, b.c.Version("default", "/m/f", 0).SizeBytes)
-		assert.Len(t, append(a.filesAndConflicts(), b.filesAndConflicts()...), 3, "one cluster keeps the loser")
-	}
-}
-
 func TestLink_KeepsATombstoneWhileItLiesInTheFuture(t *testing.T) {
-	a, b, now := linkedAtVersions(t, 5, 5)
+	a, b, now := linkedBothWays(t)
 	a.mustDo(dated(now, a.put("/m/f", 10)))
 	a.mustDo(dated(now+year.Milliseconds(), deleteFile("/m/f", nil)))
 	ship(a, b)
-	for range 92 * 24 * 60 {
-		a.index, now = a.index+1, now+time.Minute.Milliseconds()
-		_, _ = a.c.Apply(a.index, dated(now, expire(time.Minute)))
+	for range 92 * 24 {
+		a.index, now = a.index+1, now+time.Hour.Milliseconds()
+		_, _ = a.c.Apply(a.index, dated(now, a.expire(time.Hour)))
 	}
 	a.mustDo(dated(now, a.put("/m/f", 20)))
 	ship(a, b)
@@ -87,14 +65,14 @@ func TestLink_KeepsATombstoneWhileItLiesInTheFuture(t *testing.T) {
 }
 
 func TestLink_ClaimsNothingWhileChangesFromBeforeAStepBackArePending(t *testing.T) {
-	a, b, now := linkedAtVersions(t, 6, 6)
+	a, b, now := linkedBothWays(t)
 	minutes := func(n int64) int64 { return now + n*time.Minute.Milliseconds() }
 	sentUntil := func(at int64) int64 { return a.fresh(at).Site.SentUntilUnixMs }
 	a.mustDo(dated(minutes(5), a.put("/m/f", 10))) // the clock is 5 minutes ahead
 	assert.Zero(t, sentUntil(minutes(1)), "the log does not have the corrected time yet")
-	a.mustDo(dated(minutes(15), expire(time.Second)))
+	a.mustDo(dated(minutes(15), expire()))
 	early := a.fresh(minutes(15))
-	a.mustDo(dated(minutes(10), expire(time.Second)))
+	a.mustDo(dated(minutes(10), expire()))
 	assert.Zero(t, sentUntil(minutes(20)), "the true time has passed the wrong date")
 
 	a.mustDo(dated(minutes(11), a.put("/m/f", 20)))

@@ -24,7 +24,7 @@ func (c *Catalog) dispatchLinked(e entry) *messages.CommandResult {
 	if len(c.links) == 0 {
 		return c.dispatch(e)
 	}
-	if c.since(6) && c.orphanPart(file) {
+	if c.orphanPart(file) {
 		return refuse("link_upload_ended")
 	}
 	var before []*messages.LinkEntry
@@ -112,9 +112,6 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	stamp := link.Next(l.row, old.Stamp, c.linkOrigin(), e.cmd.ProposedUnixMs)
-	if !c.since(5) { // all paths share one clock
-		stamp.TimeUs = max(link.Micros(e.cmd.ProposedUnixMs), l.row.ClockUs+1)
-	}
 	if old.Stamp != nil && (e.byRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())) {
 		// another tier, other tags or an expiry must not undo a write
 		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
@@ -130,7 +127,7 @@ func (c *Catalog) noteChange(e entry, l *linkEnd, old *messages.LinkEntry, row *
 	} else if from != "" {
 		source := c.pendingAt(l, from)
 		p.MovedFrom, unsent = cmp.Or(source.GetMovedFrom(), from), append(unsent, source)
-	} else if c.since(6) && link.KeepsQueue(unsent[0]) {
+	} else if link.KeepsQueue(unsent[0]) {
 		p.Queue = unsent[0].Queue
 	}
 	c.enqueueAfter(l, old.Path, p, unsent)
@@ -180,13 +177,9 @@ func (c *Catalog) stampPath(e entry, l *linkEnd, path string, row *messages.File
 
 // noteStamp sets or removes the tombstone of a path that has a new stamp.
 func (c *Catalog) noteStamp(l *linkEnd, path string, stamp *messages.LinkStamp, deleted bool) {
-	if !c.since(5) {
-		l.row.ClockUs = max(l.row.ClockUs, stamp.TimeUs)
-		c.touch(l)
-	}
 	c.arrived(l, path, stamp)
 	if deleted {
-		c.setRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.agesFrom()})
+		c.setRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.expiry.RunningMs})
 	} else {
 		c.remove(l.tombstoneKey(path))
 	}

@@ -9,7 +9,6 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -38,9 +37,9 @@ func (c *Catalog) noteMissing(l *linkEnd, in *messages.LinkEntry, alone bool) {
 	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
 	if model.InReleasesDir(in.Path) {
 		most, row.Meta = most+model.MaxReleases, in.Row.Meta
-		outdated = outdated && (!alone || !c.since(upgrade.LastOffer))
+		outdated = outdated && !alone
 	}
-	if !c.since(upgrade.Releases) || old == nil && l.row.Missing >= most || outdated {
+	if old == nil && l.row.Missing >= most || outdated {
 		return
 	}
 	if stored := filesDirOf(in.Path, row); stored != "" {

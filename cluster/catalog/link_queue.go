@@ -19,9 +19,6 @@ func (c *Catalog) pendingAt(l *linkEnd, path string) *messages.LinkPending {
 }
 
 func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
-	if model.InReleasesDir(path) && !c.sendsReleases(l) {
-		p.Queue, p.Reason = messages.LinkQueue_LINK_HELD, link.PeerTooOld
-	}
 	c.setRow(l.pendingKey(path), p)
 	c.scheduleRetention(l, path)
 	c.set(l.queueKey(p), path)
@@ -29,7 +26,7 @@ func (c *Catalog) enqueue(l *linkEnd, path string, p *messages.LinkPending) {
 	l.row.Queues[p.Queue].Bytes += p.Bytes
 	if l.misdated(p) {
 		l.row.MisdatedFiles++
-	} else if c.since(6) {
+	} else {
 		l.row.LatestUnixMs = max(l.row.LatestUnixMs, p.SinceUnixMs)
 	}
 	c.touch(l)
@@ -76,7 +73,7 @@ func (c *Catalog) enqueueFound(e entry, l *linkEnd, found []*messages.LinkEntry)
 			continue // it travels with its record
 		}
 		state := c.foundState(e, l, f.Path)
-		if state.Row == nil && state.Stamp == nil || c.inStaging(f.Path) {
+		if state.Row == nil && state.Stamp == nil || model.InStaging(f.Path) {
 			continue
 		}
 		if state.Stamp == nil {
@@ -124,7 +121,7 @@ func (c *Catalog) applyAcks(e entry, l *linkEnd, acks *messages.LinkAcks) *messa
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
 				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
 			}
-			if c.since(6) && link.ForLargeFiles(p.Queue) { // its new version may be small
+			if link.ForLargeFiles(p.Queue) { // its new version may be small
 				p.Queue = messages.LinkQueue_LINK_FRESH
 			}
 			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))

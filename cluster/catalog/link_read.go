@@ -11,7 +11,6 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -23,7 +22,7 @@ const maxCountedConflicts = 10_000
 func (c *Catalog) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
 	site := &messages.LinkSite{
 		Cluster: c.cluster.GetClusterId(), Generation: c.cluster.GetGeneration(), Origin: c.linkOrigin(),
-		NowUnixMs: now, SentUntilUnixMs: now, Releases: c.since(upgrade.Releases),
+		NowUnixMs: now, SentUntilUnixMs: now,
 	}
 	page := &messages.LinkPage{Site: site}
 	if q.GetOf() == messages.LinkQuery_NAMES {
@@ -91,9 +90,6 @@ func (c *Catalog) readQueue(l *linkEnd, q *messages.LinkQuery, page *messages.Li
 		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.row.DeletionsAfter) > writing {
 			return
 		}
-		if model.InReleasesDir(path) && !c.sendsReleases(l) && !q.ForOperator {
-			continue
-		}
 		if from := state.Pending.MovedFrom; from != "" {
 			state.MovedStamp = c.fileAt(l.tombstoneKey(from)).GetLinkStamp()
 		}
@@ -146,7 +142,7 @@ func (c *Catalog) readLinkedFiles(l *linkEnd, q *messages.LinkQuery, page *messa
 	var digest multiset
 	for after, size := q.After, 0; ; {
 		path := c.nextLinkedFile(l.row.Scope, after+"\x00")
-		if record := c.nextLinkedRecord(l.row.Scope, after+"\x00"); record != "" && c.sendsReleases(l) {
+		if record := c.nextLinkedRecord(l.row.Scope, after+"\x00"); record != "" {
 			path = min(cmp.Or(path, record), record)
 		}
 		if path == "" || q.Through != "" && path > q.Through {
@@ -177,7 +173,7 @@ func (c *Catalog) nextLinkedFile(scope *messages.LinkScope, from string) string 
 			}
 			path := key[len(fileKey(scope.Tenant, "")):]
 			dir := link.Excluded(path)
-			if before, _, _ := strings.Cut(path, "/"+model.StagingSegment+"/"); dir == "" && c.inStaging(path) {
+			if before, _, _ := strings.Cut(path, "/"+model.StagingSegment+"/"); dir == "" && model.InStaging(path) {
 				dir = before + "/" + model.StagingSegment + "/"
 			}
 			if dir == "" {
@@ -188,3 +184,6 @@ func (c *Catalog) nextLinkedFile(scope *messages.LinkScope, from string) string 
 	}
 	return ""
 }
+
+// pastDirectory returns the first string after all paths in a directory that ends with "/".
+func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }

@@ -9,17 +9,16 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // receiveFile applies a write that brings a change of the other cluster. An outdated one succeeds and changes nothing.
 func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.CommandResult {
-	if model.InReleasesDir(file.Path) && c.since(upgrade.Releases) {
+	if model.InReleasesDir(file.Path) {
 		return c.receiveReleaseFile(e, file)
 	}
 	l := c.linkOver(file.Tenant, file.Path)
-	if l == nil || !c.validStamp(l, file.LinkStamp) {
+	if l == nil || !validStamp(l, file.LinkStamp) {
 		return refuse("no_link")
 	}
 	local := c.linkEntry(l, file.Path)
@@ -31,25 +30,22 @@ func (c *Catalog) receiveFile(e entry, file *messages.FileAttributes) *messages.
 	}}
 	charge := c.chargeFor(file)
 	if e.cmd.GetComposeFile() != nil {
-		charge = quota.Usage{Bytes: quota.ChargeMeta(c.cluster, file.Meta)} // its parts count already
+		charge = quota.Usage{Bytes: quota.ChargeMeta(file.Meta)} // its parts count already
 	}
 	if refused := c.checkRoom(l, incoming, local, charge); refused != nil {
 		return refused
 	}
 	res := c.dispatch(e)
 	if res.GetCode() == "" {
-		c.received(e, l, incoming, local, extraManifest(e, 0))
+		c.received(e, l, incoming, local)
 	}
 	return res
 }
 
 // validStamp reports whether a stamp from the other cluster can be stored.
-func (c *Catalog) validStamp(l *linkEnd, s *messages.LinkStamp) bool {
-	return link.ValidStamp(s, l.row.Scope.Id) && (!c.since(upgrade.Releases) || link.ValidActivation(s))
+func validStamp(l *linkEnd, s *messages.LinkStamp) bool {
+	return link.ValidStamp(s, l.row.Scope.Id) && link.ValidActivation(s)
 }
-
-// extraManifest returns the id of the n-th further manifest that a log entry creates. n is below 4,096.
-func extraManifest(e entry, n int) uint64 { return 1<<63 | e.index<<12 | uint64(n) }
 
 // checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
 func (c *Catalog) checkRoom(
@@ -67,9 +63,9 @@ func (c *Catalog) checkRoom(
 // received completes an incoming change that has replaced the local state. It keeps the loser of a conflict, whose
 // manifest is still there because garbage is swept at the end of the entry. The change is not queued, so nothing goes
 // back to the cluster that it came from.
-func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEntry, manifest uint64) {
+func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEntry) {
 	if link.Conflicts(incoming, local) {
-		c.keepConflict(e, l, local.Path, local.Row, manifest)
+		c.keepConflict(e, l, local.Path, local.Row)
 	}
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
 	c.dequeue(l, local.Path)
@@ -77,10 +73,10 @@ func (c *Catalog) received(e entry, l *linkEnd, incoming, local *messages.LinkEn
 }
 
 // keepConflict stores the file that has lost a conflict at a path.
-func (c *Catalog) keepConflict(e entry, l *linkEnd, path string, row *messages.FileRow, manifest uint64) {
+func (c *Catalog) keepConflict(e entry, l *linkEnd, path string, row *messages.FileRow) {
 	tenant, kept := l.row.Scope.Tenant, link.ConflictPath(l.row.Scope.Name, path, e.index)
 	c.renew(row, e.index)
-	c.share(row, manifest)
+	c.share(row)
 	c.addVersion(e, tenant, kept, c.fileAt(fileKey(tenant, kept)), row)
 }
 
@@ -91,8 +87,8 @@ func (c *Catalog) checkEntries(l *linkEnd, entries []*messages.LinkEntry) *messa
 		path := in.GetPath()
 		valid := c.checkName(scope.Tenant, path) == nil
 		if place, ok := release.Parse(path); ok {
-			valid = c.since(upgrade.Releases) && (place.Kind == release.KindName && validRecord(in, place) ||
-				place.Kind == release.KindFile && in.Row != nil)
+			valid = place.Kind == release.KindName && validRecord(in, place) ||
+				place.Kind == release.KindFile && in.Row != nil
 		}
 		if i >= link.MaxEntries || seen[path] || !valid || !link.Covers(scope, scope.Tenant, path) {
 			return badField("entries")
@@ -108,7 +104,7 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 		return refused
 	}
 	for _, in := range entries {
-		if place, _ := release.Parse(in.Path); !c.validStamp(l, in.Stamp) ||
+		if place, _ := release.Parse(in.Path); !validStamp(l, in.Stamp) ||
 			in.Row != nil && place.Kind != release.KindName &&
 				c.checkAttributes(e, link.Attributes(l.row.Scope.Tenant, in)) != nil {
 			return badField("entries")
@@ -138,8 +134,8 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 			verdict = c.receiveDeletedRelease(e, l, in)
 		case place.Kind == release.KindName:
 			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
-		case !c.inStaging(in.Path): // which only a cluster of an older version offers
-			verdict = c.applyOffered(e, l, in, moved[i], i)
+		case !model.InStaging(in.Path): // staged files are never linked
+			verdict = c.applyOffered(e, l, in, moved[i])
 		}
 		res.Verdicts[i] = byte(verdict)
 		if verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil && place.Kind != release.KindFile {
@@ -150,9 +146,9 @@ func (c *Catalog) applyOffer(e entry, l *linkEnd, entries []*messages.LinkEntry)
 	return res
 }
 
-// applyOffered applies the n-th entry of an offer, if it can. moved is what its file's earlier path held before the
+// applyOffered applies one entry of an offer, if it can. moved is what its file's earlier path held before the
 // offer, or nil.
-func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntry, n int) messages.LinkVerdict {
+func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntry) messages.LinkVerdict {
 	tenant, local := l.row.Scope.Tenant, c.linkEntry(l, in.Path)
 	if !link.Replaces(in.Stamp, local) {
 		return messages.LinkVerdict_LINK_DONE
@@ -180,7 +176,7 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 	}
 	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
 	moves := in.Row != nil && source != local && source.Row.Version == c.Version(tenant, source.Path, 0).GetVersion() &&
-		c.validStamp(l, removal.Stamp) &&
+		validStamp(l, removal.Stamp) &&
 		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
 	if moves {
 		charge = charge.Minus(c.freedBy(tenant, source.Path, source.Row))
@@ -197,12 +193,12 @@ func (c *Catalog) applyOffered(e entry, l *linkEnd, in, moved *messages.LinkEntr
 		row := c.newRow(e, file)
 		row.Extents, row.Manifest, row.ManifestExtents =
 			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
-		c.share(row, extraManifest(e, 2*n))
+		c.share(row)
 		c.replaceFile(e, file, fileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
 	}
-	c.received(e, l, in, local, extraManifest(e, 2*n+1))
+	c.received(e, l, in, local)
 	if moves {
-		c.applyOffered(e, l, removal, nil, n)
+		c.applyOffered(e, l, removal, nil)
 	}
 	return messages.LinkVerdict_LINK_DONE
 }

@@ -55,7 +55,7 @@ func (c *Catalog) applyOfferedReleaseFile(e entry, l *linkEnd, in *messages.Link
 			!maps.Equal(same.Meta, in.Row.Meta) || c.unreadable(same) {
 			continue
 		}
-		if c.checkQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(c.cluster, same.Meta), Files: 1}) != nil {
+		if c.checkQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(same.Meta), Files: 1}) != nil {
 			return messages.LinkVerdict_LINK_NO_QUOTA
 		}
 		if c.shareCharge(e, tenant, same) {
@@ -75,7 +75,7 @@ func (c *Catalog) applyOfferedReleaseFile(e entry, l *linkEnd, in *messages.Link
 func (c *Catalog) receiveReleaseFile(e entry, file *messages.FileAttributes) *messages.CommandResult {
 	place, _ := release.Parse(file.Path)
 	l := c.linkOver(file.Tenant, place.Directory)
-	if l == nil || !c.validStamp(l, file.LinkStamp) {
+	if l == nil || !validStamp(l, file.LinkStamp) {
 		return refuse("no_link")
 	}
 	in := &messages.LinkEntry{

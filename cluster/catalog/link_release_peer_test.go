@@ -11,7 +11,6 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -77,10 +76,10 @@ func TestLinkRelease_AStampIsSmall(t *testing.T) {
 	assert.Equal(t, "bad_field", b.do(offer(record)).Details["reason"])
 }
 
-// receiverAt returns the receiving end of a link, at a cluster version.
-func receiverAt(t *testing.T, version uint32) *rig {
+// receivingRig returns the receiving end of a link.
+func receivingRig(t *testing.T) *rig {
 	r, boot := emptyRig(t), bootstrap()
-	boot.GetBootstrap().ClusterId, boot.GetBootstrap().ClusterVersion = "b", version
+	boot.GetBootstrap().ClusterId = "b"
 	r.mustDo(boot)
 	r.mustDo(createLink(&messages.LinkScope{
 		Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, Founder: "a",
@@ -88,27 +87,22 @@ func receiverAt(t *testing.T, version uint32) *rig {
 	return r
 }
 
-func TestLinkRelease_AnOlderOfferIsIgnoredBeforeItsVersion(t *testing.T) {
-	for version, want := range map[uint32]uint64{upgrade.LastOffer - 1: 2, upgrade.LastOffer: 1} {
-		r := receiverAt(t, version)
-		x := &messages.Release{Name: "one", Id: release.Hash("one")}
-		newer := r.announce(x)
-		newer.Stamp.TimeUs = 2
-		r.verdictOn(newer)
-		r.announce(x)
-		page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_MISSING}, 0)
-		require.NoError(t, err)
-		assert.Equal(t, want, page.Entries[0].Stamp.TimeUs, "version %d", version)
-	}
+func TestLinkRelease_TheLastOfferIsAwaitedEvenIfItIsOlder(t *testing.T) {
+	r := receivingRig(t)
+	x := &messages.Release{Name: "one", Id: release.Hash("one")}
+	newer := r.announce(x)
+	newer.Stamp.TimeUs = 2
+	r.verdictOn(newer)
+	r.announce(x)
+	page, err := r.c.ReadLink(linkRef, &messages.LinkQuery{Of: messages.LinkQuery_MISSING}, 0)
+	require.NoError(t, err)
+	assert.EqualValues(t, 1, page.Entries[0].Stamp.TimeUs)
 }
 
-// An older master passes on the fields that it does not know, and accepts the stamp.
-func TestLinkRelease_AnActivationIsNotCheckedBeforeItsVersion(t *testing.T) {
-	for version, accepted := range map[uint32]bool{upgrade.Releases - 1: true, upgrade.Releases: false} {
-		r := receiverAt(t, version)
-		stamp := &messages.LinkStamp{Link: 7, TimeUs: 1, Activation: &messages.LinkStamp{}}
-		assert.Equal(t, accepted, r.do(offer(&messages.LinkEntry{Path: "/m/f", Stamp: stamp})).Code == "", version)
-	}
+func TestLinkRelease_AnInvalidActivationIsRejected(t *testing.T) {
+	r := receivingRig(t)
+	stamp := &messages.LinkStamp{Link: 7, TimeUs: 1, Activation: &messages.LinkStamp{}}
+	assert.NotEmpty(t, r.do(offer(&messages.LinkEntry{Path: "/m/f", Stamp: stamp})).Code)
 }
 
 func TestLinkRelease_AnEntryReadsTheFilesOfOneRelease(t *testing.T) {

@@ -132,7 +132,7 @@ func (c *Catalog) planActivation(
 		if local, ok := replaced(f.path, f.unchanged); ok {
 			if f.unchanged = f.unchanged && !local.Lost; !f.unchanged {
 				change.rows += 1 - c.freedBy(tenant, local.Path, f.plain).Files
-				change.bytes += quota.ChargeSharedMeta(c.cluster, f.row.Meta)
+				change.bytes += quota.ChargeSharedMeta(f.row.Meta)
 			}
 			change.files = append(change.files, f)
 		}
@@ -221,6 +221,6 @@ func (c *Catalog) roomForLosers(tenant string, losers []*messages.ListedFile, mo
 
 func (c *Catalog) keepLosers(e entry, l *linkEnd, losers []*messages.ListedFile) {
 	for _, f := range losers {
-		c.keepConflict(e, l, f.Path, f.Row, 0)
+		c.keepConflict(e, l, f.Path, f.Row)
 	}
 }

@@ -159,25 +159,6 @@ func TestLinkRelease_ARepeatedOfferOfItsPredecessorLeavesItMissing(t *testing.T)
 	assert.Equal(t, []string{stale.Path}, b.missing())
 }
 
-func TestLinkRelease_IsHeldWhileThePeerIsTooOld(t *testing.T) {
-	a, b := linkedRigs(t, false)
-	a.mustDo(report(&messages.LinkSite{Cluster: "b"}))
-	a.published("one", 20)
-	enqueue := &messages.LinkEntries{Entries: []*messages.LinkEntry{{Path: llm + "w"}}}
-	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Enqueue{Enqueue: enqueue}}))
-	for queue := range len(messages.LinkQueue_name) {
-		assert.Empty(t, a.queued(messages.LinkQueue(queue), 0).Entries, "the old cluster is offered something")
-	}
-	held, err := a.c.ReadLink(linkRef,
-		&messages.LinkQuery{Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, ForOperator: true}, 0)
-	require.NoError(t, err)
-	require.Len(t, held.Entries, 1)
-	assert.Equal(t, link.PeerTooOld, held.Entries[0].Pending.Reason)
-
-	a.mustDo(report(b.fresh(0).Site))
-	assert.Len(t, a.queued(messages.LinkQueue_LINK_HELD, 0).Entries, 1)
-}
-
 func TestLink_ARenamedDirectorySendsNoContent(t *testing.T) {
 	a, b := releaseRigs(t, false)
 	a.mustDo(a.put("/m/old/1", 10))

@@ -9,14 +9,8 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
-
-// sendsReleases reports whether both clusters of a link are known to have releases.
-func (c *Catalog) sendsReleases(l *linkEnd) bool {
-	return c.since(upgrade.Releases) && l.row.Report.GetPeer().GetReleases()
-}
 
 // carrierOf returns the record of the current release if a path's state travels with it, or "".
 func (c *Catalog) carrierOf(l *linkEnd, state *messages.LinkEntry) string {
@@ -53,9 +47,6 @@ func (c *Catalog) queueLocks(e entry, l *linkEnd, path string) {
 // foundState returns the state to queue for a path on which a walk found a difference: that of the path itself, or of
 // the release that carries it.
 func (c *Catalog) foundState(e entry, l *linkEnd, path string) *messages.LinkEntry {
-	if !c.since(upgrade.Releases) {
-		return c.linkEntry(l, path)
-	}
 	dirs := parentsOf(path)
 	place, isRecord := release.Parse(path)
 	if isRecord {

@@ -55,14 +55,13 @@ func (c *Catalog) recoverCatalog(e entry, rec *messages.RecoverCatalog) *message
 	for i, node := range nodes {
 		next := proto.CloneOf(rows[i])
 		next.RaftId, next.Address, next.ChangedAt = 0, "", e.index
-		next.MaxClusterVersion = uint64(c.knows) // so that the recovery can raise the cluster version
 		c.setWorker(node, next)
 	}
 	// The bootstrap node replaces an earlier worker, so the licence is not checked.
 	if rec.Founder != "" && c.workers[rec.Founder] == nil {
 		c.setWorker(rec.Founder, &messages.WorkerRow{
 			State: messages.WorkerState_HEALTHY, RegisteredAt: e.index, ChangedAt: e.index,
-			MaxClusterVersion: uint64(c.knows),
+			MaxClusterVersion: uint64(c.cluster.ClusterVersion),
 		})
 	}
 	return &messages.CommandResult{Version: e.index}
@@ -97,7 +96,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 	case row.State == messages.VolumeState_OPEN:
 		return refuseState(row)
 	case adopt.ReplicaGen == 0 ||
-		adopt.ReplicaGen >= c.cluster.AdoptBelow && (!c.since(2) || IssuedGeneration(c.cluster, adopt.ReplicaGen)),
+		adopt.ReplicaGen >= c.cluster.AdoptBelow && IssuedGeneration(c.cluster, adopt.ReplicaGen),
 		adopt.ReplicaGen > c.cluster.NextReplicaGen+RecoveryGap:
 		return refuse("copy_too_new", "node", adopt.Node, "volume", decimal(row.Id),
 			"replica_gen", decimal(adopt.ReplicaGen))
@@ -111,7 +110,7 @@ func (c *Catalog) adoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
 		(adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):
 		return volumeResult(row)
 	case i >= 0 && row.Members[i].ReplicaGen >= c.cluster.AdoptBelow &&
-		(!c.since(2) || !row.Members[i].Damaged || adopt.ReplicaGen < c.cluster.AdoptBelow):
+		(!row.Members[i].Damaged || adopt.ReplicaGen < c.cluster.AdoptBelow):
 		return refuse("members_changed", "volume", decimal(row.Id)) // the row is newer than this copy
 	case i >= 0:
 		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}

@@ -21,7 +21,7 @@ const (
 // noteCommitted records that a commit refers to a record. Records that it has overtaken become a gap.
 func (c *Catalog) noteCommitted(row *messages.VolumeRow, r record) {
 	switch {
-	case !c.since(5) || row.Recovered:
+	case row.Recovered:
 	case r.offset >= row.CommittedEnd+minRecordBytes:
 		row.Gaps = append(row.Gaps, &messages.VolumeRange{From: row.CommittedEnd, Below: r.offset})
 	case r.offset < row.CommittedEnd:
@@ -154,7 +154,7 @@ func (c *Catalog) adoptVolume(e entry, adopt *messages.AdoptVolume) *messages.Co
 // badAdoption returns the first field that is not valid, or "".
 func (c *Catalog) badAdoption(adopt *messages.AdoptVolume) string {
 	switch {
-	case !c.since(5) || adopt.GetVolume() >= c.cluster.NextVolume:
+	case adopt.GetVolume() >= c.cluster.NextVolume:
 		return "volume"
 	case len(adopt.Copies) != 1 || adopt.Copies[0].GetReplicaGen() >= c.cluster.AdoptBelow:
 		return "copies"

@@ -110,3 +110,10 @@ func TestSystemTenant_HasFilesAndIsLeftOutOfTheTotals(t *testing.T) {
 	assert.Empty(t, r.c.Verify())
 	assert.Error(t, model.CheckTenant(model.SystemTenant), "no client can name it")
 }
+
+func TestAdoptCopy_AcceptsACopyFromALostPartOfTheLog(t *testing.T) {
+	r := rigOf(t, "c-1")
+	r.mustDo(register("n-2", func(w *messages.WorkerRow) { w.RaftId = 2 }))
+	r.mustDo(seal(1, 1, r.volume(1).CommittedEnd))
+	r.mustDo(adoptCopy(1, "n-2", 100))
+}

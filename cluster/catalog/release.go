@@ -91,7 +91,8 @@ func (c *Catalog) storeRecord(e entry, tenant string, r *messages.Release) {
 func (c *Catalog) setRecord(e entry, tenant, path string, row *messages.FileRow) {
 	key := fileKey(tenant, path)
 	old := c.fileAt(key)
-	row.Version, row.Tier, row.AgesFromMs, row.Leases = e.index, uint32(model.TierCritical), c.born(), old.GetLeases()
+	row.Version, row.Tier = e.index, uint32(model.TierCritical)
+	row.AgesFromMs, row.Leases = c.expiry.RunningMs, old.GetLeases()
 	c.setRow(key, row)
 	c.charge(tenant, row, old)
 }
@@ -130,7 +131,7 @@ func (c *Catalog) deleteRelease(e entry, tenant string, r *messages.Release) {
 	r.Current, r.Deleted = false, true
 	key := fileKey(tenant, release.IDPath(r.Directory, r.Id))
 	if row := c.fileAt(key); len(row.GetLeases()) > 0 {
-		row.AgesFromMs = c.born() // model.MaxDeletedSeconds count from now
+		row.AgesFromMs = c.expiry.RunningMs // model.MaxDeletedSeconds count from now
 		c.setRow(key, row)
 	}
 	c.dropUnleased(tenant, r)

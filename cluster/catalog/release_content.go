@@ -88,7 +88,7 @@ func (c *Catalog) planContent(
 		}
 		if p.unchanged = sameFile(p.plain, p.row); !p.unchanged {
 			change.rows += 1 - c.freedBy(tenant, dir+f.Path, p.plain).Files
-			change.bytes += quota.ChargeSharedMeta(c.cluster, f.Row.Meta)
+			change.bytes += quota.ChargeSharedMeta(f.Row.Meta)
 		}
 		change.files = append(change.files, p)
 	}
@@ -121,7 +121,7 @@ func (c *Catalog) replaceContent(e entry, tenant string, change contentChange) {
 			row.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
 			c.addVersion(e, tenant, change.dir+f.path, f.plain, row)
 		} else { // lifecycle rules must not expire a part of the new content early
-			f.plain.AgesFromMs = c.born()
+			f.plain.AgesFromMs = c.expiry.RunningMs
 			c.setRow(fileKey(tenant, change.dir+f.path), f.plain)
 		}
 	}
@@ -138,10 +138,10 @@ func (c *Catalog) sharedCopy(e entry, source *messages.FileRow) *messages.FileRo
 		ModifiedUnixMs: source.ModifiedUnixMs, ContentType: source.ContentType, Meta: source.Meta,
 		Extents: source.Extents, Manifest: source.Manifest, ManifestExtents: source.ManifestExtents,
 		LinkStamp: source.LinkStamp, SharedCharge: source.SharedCharge,
-		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(c.cluster, source.Meta)),
+		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(source.Meta)),
 	}
 	c.renew(row, e.index)
-	c.share(row, 0)
+	c.share(row)
 	return row
 }
 

@@ -38,7 +38,7 @@ func (c *Catalog) publish(e entry, m *messages.ChangeRelease) *messages.CommandR
 	}
 	more := quota.Usage{Bytes: change.bytes, Files: change.rows + c.rowsToPublish(m, r, source)}
 	for _, f := range source.files {
-		more.Bytes += quota.ChargeSharedMeta(c.cluster, f.Row.Meta)
+		more.Bytes += quota.ChargeSharedMeta(f.Row.Meta)
 	}
 	if refused := c.checkQuota(tenant, more); refused != nil {
 		return refused

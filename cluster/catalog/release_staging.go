@@ -9,7 +9,6 @@ import (
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
 	"tiercel/cluster/tier"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -71,11 +70,6 @@ func (c *Catalog) removeStaged(e entry, tenant string, source content) {
 	if release.StagingDir(source.dir) == source.dir {
 		c.dropRecord(tenant, release.StagingRecord(source.dir))
 	}
-}
-
-// inStaging reports whether the rules for staging directories apply to a path.
-func (c *Catalog) inStaging(path string) bool {
-	return c.since(upgrade.Releases) && model.InStaging(path)
 }
 
 // renewStaging restarts the idle time of the managed staging directory in which a file row was just stored, or

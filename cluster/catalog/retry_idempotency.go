@@ -36,7 +36,7 @@ func (c *Catalog) remember(e entry, file *messages.FileAttributes, res *messages
 		return
 	}
 	t := c.tenantOf(file.Tenant).row
-	batch := c.since(4) && strings.HasPrefix(key, model.BatchKeyMark)
+	batch := strings.HasPrefix(key, model.BatchKeyMark)
 	held := t.IdempotencyKeys - t.BatchKeys
 	if batch {
 		held, t.BatchKeys = t.BatchKeys, min(t.BatchKeys+1, most)

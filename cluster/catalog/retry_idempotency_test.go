@@ -105,19 +105,3 @@ func TestIdempotencyKey_BatchesAndPutsDoNotEvictEachOther(t *testing.T) {
 	r.refuses(model.CodeConflict, keyed("c", r.put("/other", 10)))
 	assert.Empty(t, r.c.Verify())
 }
-
-func TestIdempotencyKey_BatchesShareTheLimitUntilVersion4(t *testing.T) {
-	r := emptyRig(t)
-	first := bootstrap()
-	first.GetBootstrap().ClusterVersion = 3
-	r.mustDo(first)
-	r.useKeys("", "a")
-	r.useKeys(model.BatchKeyMark, "123")
-	assert.Equal(t, 3, r.ix.count("i/"), "an older node would have another state")
-	r.mustDo(register("n-1", nil))
-	r.mustDo(raiseVersion(4))
-	r.useKeys(model.BatchKeyMark, "4567")
-	r.useKeys("", "bc")
-	assert.Equal(t, 6, r.ix.count("i/"))
-	assert.Empty(t, r.c.Verify())
-}

@@ -25,14 +25,6 @@ func dropVolume(volume, generation uint64) *messages.Command {
 	}
 }
 
-func moveExtents(move *messages.MoveExtents) *messages.Command {
-	return &messages.Command{Kind: &messages.Command_MoveExtents{MoveExtents: move}}
-}
-
-func moved(position uint64, from, to *messages.Extent) *messages.ExtentMove {
-	return &messages.ExtentMove{Position: position, From: from, To: to}
-}
-
 // retired seals a volume where its records end, and retires it.
 func (r *rig) retired(volume uint64) {
 	r.t.Helper()
@@ -59,10 +51,7 @@ func (r *rig) evacuate(from, to uint64) {
 	r.t.Helper()
 	for _, n := range r.named(from, 100) {
 		dest := r.extent(to, n.Extent.BodyBytes)
-		r.mustDo(moveExtents(&messages.MoveExtents{
-			Tenant: n.Tenant, Path: n.Path, Version: n.Version, Upload: n.Upload,
-			Moves: []*messages.ExtentMove{moved(n.Position, n.Extent, dest)},
-		}))
+		r.mustDo(moveRecord(n.Extent, dest))
 	}
 }
 
@@ -88,7 +77,7 @@ func TestRetire_TakesASealedVolumeOutOfUse(t *testing.T) {
 	r.refuses(model.CodeConflict, reopen(1, 1, 1000))
 }
 
-func TestMoveExtents_KeepsTheVersionAndEverythingElse(t *testing.T) {
+func TestMoveRecord_KeepsTheVersionAndEverythingElse(t *testing.T) {
 	for name, pieces := range map[string][]uint64{"inline": bodies(3), "manifest": bodies(200)} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
@@ -109,64 +98,25 @@ func TestMoveExtents_KeepsTheVersionAndEverythingElse(t *testing.T) {
 	}
 }
 
-func TestMoveExtents_IsRefusedWhenWhatItReadHasChanged(t *testing.T) {
+func TestMoveRecord_NeedsARetiringSourceAndAnEqualRecordInItsTier(t *testing.T) {
 	r := newRig(t)
 	other := r.mustDo(createVolume(model.TierCritical, "n-1")).Id
-	version := r.mustDo(r.put("/a", 10, 20)).Version
-	row, _ := r.c.Stat("default", "/a")
-	move := func(change func(*messages.MoveExtents)) *messages.Command {
-		m := &messages.MoveExtents{Tenant: "default", Path: "/a", Version: version, Moves: []*messages.ExtentMove{
-			moved(0, row.Extents[0], r.extent(other, 10)), moved(1, row.Extents[1], r.extent(other, 20)),
-		}}
-		change(m)
-		return moveExtents(m)
-	}
-	same := func(*messages.MoveExtents) {}
-	assert.Equal(t, "not_retiring", r.refuses(model.CodeConflict, move(same)).Details["reason"])
+	r.mustDo(r.put("/a", 10))
+	from := r.named(1, 100)[0].Extent
 	r.mustDo(seal(1, 1, r.ends[1]))
-	assert.Equal(t, "not_retiring", r.refuses(model.CodeConflict, move(same)).Details["reason"])
+	assert.Equal(t, "not_retiring", r.do(moveRecord(from, r.extent(other, 10))).Details["reason"])
 	r.mustDo(retireVolume(1, 1))
-	for name, c := range map[string]struct {
-		change func(*messages.MoveExtents)
-		reason string
-	}{
-		"another version": {func(m *messages.MoveExtents) { m.Version++ }, "file_changed"},
-		"another path":    {func(m *messages.MoveExtents) { m.Path = "/b" }, "file_changed"},
-		"another tenant":  {func(m *messages.MoveExtents) { m.Tenant = "other" }, "file_changed"},
-		"no such upload":  {func(m *messages.MoveExtents) { m.Upload = 99 }, "upload_gone"},
-		"another place": {func(m *messages.MoveExtents) {
-			m.Moves[0].Position = 7
-			m.Moves = m.Moves[:1]
-		}, "extent_changed"},
-		"another extent": {func(m *messages.MoveExtents) { m.Moves[0].From = row.Extents[1] }, "extent_changed"},
-		"fewer bytes":    {func(m *messages.MoveExtents) { m.Moves[0].To.BodyBytes-- }, "size_mismatch"},
-		"no moves":       {func(m *messages.MoveExtents) { m.Moves = nil }, "bad_field"},
-		"out of order": {func(m *messages.MoveExtents) {
-			m.Moves[0], m.Moves[1] = m.Moves[1], m.Moves[0]
-		}, "bad_field"},
-		"too many": {func(m *messages.MoveExtents) {
-			m.Moves = make([]*messages.ExtentMove, catalog.MaxMovesPerCommand+1)
-		}, "bad_field"},
-		"an empty move": {func(m *messages.MoveExtents) {
-			m.Moves[0] = &messages.ExtentMove{}
-		}, "extent_changed"},
-		"nowhere":             {func(m *messages.MoveExtents) { m.Moves[0].To.Volume = 99 }, "volume_unknown"},
-		"another tier":        {func(m *messages.MoveExtents) { m.Moves[0].To.Volume = 2 }, "volume_tier"},
-		"the retiring volume": {func(m *messages.MoveExtents) { m.Moves[0].To = row.Extents[0] }, "volume_closed"},
+	for reason, to := range map[string]*messages.Extent{
+		"size_mismatch": r.extent(other, 9), "volume_tier": r.extent(2, 10), "volume_closed": from,
+		"volume_unknown": {Volume: 99, Generation: 1, Offset: from.Offset, RecordBytes: 50, BodyBytes: 10},
 	} {
-		cmd := move(c.change)
 		before := r.rows()
-		res := r.do(cmd)
-		assert.Equal(t, c.reason, res.Details["reason"], name)
-		assert.Equal(t, before, r.rows(), name)
+		assert.Equal(t, reason, r.do(moveRecord(from, to)).Details["reason"])
+		assert.Equal(t, before, r.rows(), reason)
 	}
-	r.mustDo(moveFile("/a", "/elsewhere", false))
-	assert.Equal(t, "file_changed", r.refuses(model.CodeConflict, move(same)).Details["reason"])
-	r.evacuate(1, other) // the next walk finds it there
-	assert.Zero(t, r.volume(1).LiveBytes)
 }
 
-func TestMoveExtents_MovesWhatAnUploadHasStaged(t *testing.T) {
+func TestMoveRecord_MovesWhatAnUploadHasStaged(t *testing.T) {
 	r := newRig(t)
 	other := r.mustDo(createVolume(model.TierCritical, "n-1")).Id
 	upload := r.mustDo(r.inSession(stage(0, 0, r.extents(1, bodies(70)...)))).Id

@@ -5,7 +5,6 @@ import (
 
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -53,7 +52,7 @@ func (c *Catalog) setPin(e entry, set *messages.SetPin) *messages.CommandResult 
 func (c *Catalog) inheritPins(e entry, cluster *messages.ClusterRow) {
 	const leftMs = inheritedPinSeconds * 1000
 	for _, pin := range cluster.Pins {
-		if pin.Snapshot == 0 && pin.ExpiresAtMs > c.expiry.RunningMs+leftMs && c.since(upgrade.InheritedPins) {
+		if pin.Snapshot == 0 && pin.ExpiresAtMs > c.expiry.RunningMs+leftMs {
 			pin.ExpiresAtMs, pin.UntilUnixMs = c.expiry.RunningMs+leftMs, e.cmd.ProposedUnixMs+leftMs
 		}
 	}

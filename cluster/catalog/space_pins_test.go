@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -50,17 +49,15 @@ func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 }
 
 func TestBackupPin_ThatIsUnfinishedEndsSoonUnderANewMasterUnlessItIsRenewed(t *testing.T) {
-	for version, wantMs := range map[uint32]uint64{upgrade.InheritedPins - 1: 30_000, upgrade.InheritedPins: 10_000} {
-		r := rigOfVersion(t, version, "c-1")
-		r.mustDo(withSettings(settings.Defaults()))
-		leftMs := func(i int) uint64 { return r.c.Cluster().Pins[i].ExpiresAtMs - r.c.Expiry().RunningMs }
-		unfinished := r.mustDo(setPin(&messages.SetPin{})).Id
-		r.mustDo(setPin(&messages.SetPin{Id: r.mustDo(setPin(&messages.SetPin{})).Id, Snapshot: r.index}))
-		keptMs := leftMs(1)
-		r.mustDo(masterStarted("n-1", 5))
-		assert.Equal(t, wantMs, leftMs(0), "the unfinished pin in version %d", version)
-		assert.Equal(t, keptMs, leftMs(1))
-		r.mustDo(setPin(&messages.SetPin{Id: unfinished}))
-		assert.EqualValues(t, 30_000, leftMs(0))
-	}
+	r := rigOf(t, "c-1")
+	r.mustDo(withSettings(settings.Defaults()))
+	leftMs := func(i int) uint64 { return r.c.Cluster().Pins[i].ExpiresAtMs - r.c.Expiry().RunningMs }
+	unfinished := r.mustDo(setPin(&messages.SetPin{})).Id
+	r.mustDo(setPin(&messages.SetPin{Id: r.mustDo(setPin(&messages.SetPin{})).Id, Snapshot: r.index}))
+	keptMs := leftMs(1)
+	r.mustDo(masterStarted("n-1", 5))
+	assert.EqualValues(t, 10_000, leftMs(0), "the unfinished pin")
+	assert.Equal(t, keptMs, leftMs(1))
+	r.mustDo(setPin(&messages.SetPin{Id: unfinished}))
+	assert.EqualValues(t, 30_000, leftMs(0))
 }

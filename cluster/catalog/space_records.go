@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -120,33 +119,19 @@ func eachField(value []byte, fn func(number protowire.Number, varint uint64, byt
 	return true
 }
 
-// Indexed reports whether all rows have their reference rows. That is so from shortly after an upgrade to cluster
-// version 5 on.
-func (c *Catalog) Indexed() bool { return c.since(upgrade.Pins) && c.expiry.UnindexedFrom == "" }
-
-// indexed reports whether one row has reference rows. Each reference of another row counts its record again.
-func (c *Catalog) indexed(key string) bool {
-	return c.since(upgrade.Pins) && (c.expiry.UnindexedFrom == "" || key < c.expiry.UnindexedFrom)
-}
-
 // account updates reference rows and live bytes after a row has changed. A value is "" if there is no row.
 func (c *Catalog) account(key, before, after string) {
 	c.records = c.recordsIn(key, before, c.records[:0])
 	n := len(c.records)
 	c.records = c.recordsIn(key, after, c.records)
 	was, is := c.records[:n], c.records[n:]
-	indexed := c.indexed(key)
 	for _, r := range is {
-		if !indexed {
-			c.addLive(r, 1)
-		} else if !slices.Contains(was, r) {
+		if !slices.Contains(was, r) {
 			c.addReference(r, key)
 		}
 	}
 	for _, r := range was {
-		if !indexed {
-			c.addLive(r, -1)
-		} else if !slices.Contains(is, r) && c.remove(r.key(key)) && !c.has(r.key("")) {
+		if !slices.Contains(is, r) && c.remove(r.key(key)) && !c.has(r.key("")) {
 			c.addLive(r, -1)
 		}
 	}
@@ -169,37 +154,16 @@ func (c *Catalog) addLive(r record, sign int64) {
 		return
 	}
 	v.row.LiveBytes += sign * int64(r.bytes)
-	if v.row.LiveRecords != nil {
-		*v.row.LiveRecords += sign
-	}
+	v.row.LiveRecords += sign
 	c.noteCommitted(v.row, r)
-	if v.row.EmptiedAt = 0; v.row.LiveBytes == 0 && c.since(upgrade.Pins) {
+	if v.row.EmptiedAt = 0; v.row.LiveBytes == 0 {
 		v.row.EmptiedAt = c.applying
 	}
 	c.changed(v)
 }
 
-// indexRows gives reference rows to the next rows from before cluster version 5, for about `budget` records. Live bytes
-// fall to their true value as it goes, and are 0 only for a volume without references at any time.
-func (c *Catalog) indexRows(budget int) {
-	for x := c.expiry; budget > 0 && x.UnindexedFrom != "" && c.halted == nil; budget-- {
-		key, value := c.seek(x.UnindexedFrom)
-		switch {
-		case holdsExtents(key):
-			c.account(key, value, "")
-			x.UnindexedFrom = key + "\x00"
-			c.account(key, "", value)
-			budget -= len(c.records)
-		case x.UnindexedFrom < prefixManifest:
-			x.UnindexedFrom = prefixManifest
-		default:
-			x.UnindexedFrom = ""
-		}
-	}
-}
-
 // LiveRecords returns the live records of some volumes, each once, in the order of the volumes and their offsets. One
-// call reads about `rows` rows. next is the `after` of the following call, or "" at the end. It needs Indexed.
+// call reads about `rows` rows. next is the `after` of the following call, or "" at the end.
 func (c *Catalog) LiveRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string) {
 	if r, _, ok := parseReference(after); ok {
 		volumes = volumes[max(0, slices.Index(volumes, r.volume)):]
@@ -226,7 +190,7 @@ func (c *Catalog) LiveRecords(volumes []uint64, after string, rows int) (found [
 
 // describe returns the extent of a record, and the path of its owner if that is a file row.
 func (c *Catalog) describe(r record, owner string) *messages.NamedExtent {
-	named := &messages.NamedExtent{Indexed: true}
+	named := &messages.NamedExtent{}
 	row, extents := c.ownerAt(owner)
 	if file, isFile := row.(*messages.FileRow); isFile {
 		named.Tenant, named.Path = SplitFileKey(owner[len(prefixFile):])

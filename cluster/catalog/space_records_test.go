@@ -12,7 +12,6 @@ import (
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -174,30 +173,6 @@ func TestLiveRecords_ReadsNoRowsOfOtherVolumes(t *testing.T) {
 	assert.Less(t, r.ix.visited, 5)
 }
 
-func TestUpgrade_CountsSharedRecordsOnceWhileFilesChange(t *testing.T) {
-	r := rigOfVersion(t, upgrade.Pins-1, "c-1")
-	r.mustDo(withSettings(&messages.Settings{WeightFree: 1}))
-	r.mustDo(versioning("/v/", enabled))
-	r.load(1500, func(i int) *messages.Command { return r.put(fmt.Sprint("/f", i), 10) })
-	first := r.mustDo(r.put("/v/large", bodies(100)...)).Version
-	r.mustDo(keyed("k", r.put("/v/large", 10))) // the key's rows lie between the files and the manifests
-	distinct := r.volume(1).LiveBytes
-	r.mustDo(changeVersion(messages.ChangeVersion_RESTORE, "/v/large", first))
-	require.Equal(t, distinct+100*50, r.volume(1).LiveBytes, "version 4 counts each reference")
-
-	r.mustDo(raiseVersion(upgrade.Pins))
-	assert.EqualValues(t, 24*3600, r.c.Cluster().Settings.BackupKeepSeconds)
-	r.mustDo(r.expire(time.Second))
-	require.False(t, r.c.Indexed(), "one entry does a bounded amount of work")
-	r.mustDo(r.copyOf("/f999", "/a"))
-	r.mustDo(r.copyOf("/f0", "/z"))
-	r.mustDo(moveFile("/f998", "/b", false))
-	r.mustDo(deleteFile("/f999", nil))
-	r.pass(time.Second)
-	assert.True(t, r.c.Indexed())
-	assert.Equal(t, distinct, r.volume(1).LiveBytes)
-}
-
 func TestBackupPin_KeepsExactlyTheVolumesThatItsSnapshotMayReferTo(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(withSettings(settings.Defaults()))
@@ -232,4 +207,15 @@ func TestBackupPin_KeepsExactlyTheVolumesThatItsSnapshotMayReferTo(t *testing.T)
 	r.mustDo(setPin(&messages.SetPin{}))
 	r.pass(3 * time.Minute)
 	assert.Empty(t, r.c.Cluster().Pins, "the pin of a backup that was never completed expires soon")
+}
+
+func TestVolume_CountsEachLiveRecordOnce(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(r.put("/a", 10, 20))
+	r.mustDo(r.put("/b", 10))
+	r.mustDo(r.copyOf("/a", "/copy"))
+	assert.EqualValues(t, 3, r.volume(1).GetLiveRecords())
+	r.mustDo(deleteFile("/a", nil))
+	r.mustDo(deleteFile("/b", nil))
+	assert.EqualValues(t, 2, r.volume(1).GetLiveRecords(), "those of the copy")
 }

@@ -21,14 +21,14 @@ func (c *Catalog) checkQuota(name string, more quota.Usage) *messages.CommandRes
 
 // chargeFor returns what a new file will be charged.
 func (c *Catalog) chargeFor(file *messages.FileAttributes) quota.Usage {
-	bytes := quota.Charge(c.cluster, file.Tier, file.SizeBytes) + quota.ChargeMeta(c.cluster, file.Meta)
+	bytes := quota.Charge(c.cluster, file.Tier, file.SizeBytes) + quota.ChargeMeta(file.Meta)
 	return quota.Usage{Bytes: bytes, Files: 1}
 }
 
 // chargeForCopy returns what the result of copyOf will be charged, at most.
 func (c *Catalog) chargeForCopy(row *messages.FileRow) quota.Usage {
 	charge := c.charged(row)
-	charge.Bytes += quota.ChargeMeta(c.cluster, row.Meta) - int64(row.ChargedMetaBytes)
+	charge.Bytes += quota.ChargeMeta(row.Meta) - int64(row.ChargedMetaBytes)
 	return charge
 }
 
@@ -48,14 +48,14 @@ func (c *Catalog) chargeForMove(move *messages.MoveFile, source, target *message
 
 // chargeMeta records in a row what its metadata counts.
 func (c *Catalog) chargeMeta(row *messages.FileRow) {
-	row.ChargedMetaBytes = uint64(quota.ChargeMeta(c.cluster, row.Meta))
+	row.ChargedMetaBytes = uint64(quota.ChargeMeta(row.Meta))
 }
 
 // rechargeMeta charges a tenant for a change of a stored row's metadata, or refuses it. before is the ChargeMeta of the
-// old metadata. Only the difference is charged, so a row from before cluster version 6 can always lose its tags.
+// old metadata. Only the difference is charged, because a row that shares a charge pays for less (ChargeSharedMeta).
 func (c *Catalog) rechargeMeta(tenant string, row *messages.FileRow, before int64) *messages.CommandResult {
 	charged := int64(row.ChargedMetaBytes)
-	more := max(quota.ChargeMeta(c.cluster, row.Meta)-before, -charged)
+	more := max(quota.ChargeMeta(row.Meta)-before, -charged)
 	if refused := c.checkQuota(tenant, quota.Usage{Bytes: more}); refused != nil {
 		return refused
 	}

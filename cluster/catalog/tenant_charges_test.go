@@ -58,30 +58,6 @@ func TestQuota_CountsTagsThatAreSetLater(t *testing.T) {
 	assert.EqualValues(t, 10, r.usedBytes())
 }
 
-func TestQuota_ChargesOnlyTheCopiesOfMetadataFromBeforeVersion6(t *testing.T) {
-	r, first := emptyRig(t), bootstrap()
-	first.GetBootstrap().ClusterVersion = 5
-	r.mustDo(first)
-	for _, cmd := range []*messages.Command{createVolume(1, "n-1"), openSession("n-1", 1), register("n-1", nil)} {
-		r.mustDo(cmd)
-	}
-	r.mustDo(versioning("/", messages.VersioningState_VERSIONING_ENABLED))
-	old := r.mustDo(r.putMeta("/a", "/tags", 100)).Version
-	r.mustDo(r.put("/a", 10))
-	r.mustDo(raiseVersion(6))
-	assert.EqualValues(t, 20, r.usedBytes())
-
-	r.limit(129)
-	r.refuses(model.CodeQuotaExceeded, changeVersion(messages.ChangeVersion_RESTORE, "/a", old))
-	r.limit(130)
-	r.mustDo(changeVersion(messages.ChangeVersion_RESTORE, "/a", old))
-	r.mustDo(setMeta("/a", old, "/tags", "a=b"))
-	assert.EqualValues(t, 130, r.usedBytes(), "metadata that was not charged is not refunded")
-	r.mustDo(changeVersion(messages.ChangeVersion_DELETE, "/a", old))
-	assert.EqualValues(t, 120, r.usedBytes())
-	assert.Empty(t, r.c.Miscounted())
-}
-
 func TestQuota_AnUploadThatFitsCanBeCompleted(t *testing.T) {
 	r, record := newRig(t), model.UploadsDir+"u"
 	version := r.mustDo(r.putMeta(record, "user", 100)).Version

@@ -28,10 +28,7 @@ func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.
 		return refused
 	}
 	key := fileKey(file.Tenant, file.Path)
-	old, itself, freed := c.fileAt(key), false, quota.Usage{}
-	if c.since(6) {
-		freed = quota.Charged(c.endedUpload(file))
-	}
+	old, itself, freed := c.fileAt(key), false, quota.Charged(c.endedUpload(file))
 	for _, p := range parts {
 		if p.key == key {
 			itself = true
@@ -57,7 +54,7 @@ func (c *Catalog) composeFile(e entry, compose *messages.ComposeFile) *messages.
 	case c.ruleFor(file.Tenant, file.Path) == nil:
 		return c.setFile(e, file, key, old, row)
 	default: // the version with the old attributes needs the content, too
-		c.share(row, e.index)
+		c.share(row)
 	}
 	return c.replaceFile(e, file, key, old, row)
 }
@@ -73,7 +70,7 @@ func (c *Catalog) endUpload(file *messages.FileAttributes) {
 // endedUpload returns the record that endUpload removes, or nil.
 func (c *Catalog) endedUpload(file *messages.FileAttributes) *messages.FileRow {
 	record := file.Conditions.GetSource()
-	if !c.since(3) || !strings.HasPrefix(record, model.UploadsDir) || record == file.Path {
+	if !strings.HasPrefix(record, model.UploadsDir) || record == file.Path {
 		return nil
 	}
 	return c.fileAt(fileKey(file.Tenant, record))

@@ -97,9 +97,7 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 
 // reference counts a reference of a row to a record. earlier are the row's extents before it.
 func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
-	if !a.c.indexed(key) {
-		a.countLive(r)
-	} else if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
+	if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
 		a.tally.add(pairReference, r.key(key), 1)
 	}
 }
@@ -140,8 +138,8 @@ func (a *audit) volumes() {
 		if v.row.LiveBytes != a.live[id] {
 			a.problem("volume %d counts %d live bytes, and the rows name %d", id, v.row.LiveBytes, a.live[id])
 		}
-		if n := v.row.LiveRecords; n != nil && *n != a.records[id] {
-			a.problem("volume %d counts %d live records, and the rows name %d", id, *n, a.records[id])
+		if n := v.row.LiveRecords; n != a.records[id] {
+			a.problem("volume %d counts %d live records, and the rows name %d", id, n, a.records[id])
 		}
 		if len(v.row.Members) == 0 && v.row.State == messages.VolumeState_OPEN {
 			a.problem("volume %d has no member", id)
@@ -214,7 +212,7 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 
 // caches checks that the cached data is what New would derive from the rows.
 func (a *audit) caches() {
-	c, fresh := a.c, New(a.c.ix)
+	c, fresh := a.c, NewAs(a.c.ix, a.c.knows)
 	if again := Reopen(c.ix, c.knows, c.Summary()); again.hash != fresh.hash || again.byTier != fresh.byTier ||
 		again.applied != fresh.applied || again.garbage != fresh.garbage || len(again.uploads) != len(fresh.uploads) {
 		a.problem("the catalog that is reopened from its summary differs from the one that is loaded from all rows")

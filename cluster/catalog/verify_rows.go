@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -159,7 +158,7 @@ func (a *audit) fileRow(key, rest, value string) {
 
 // planned checks that a file row has the deadlines of its plan, unless a scan may still give them to it.
 func (a *audit) planned(key, want string) {
-	for ; want != "" && a.c.since(upgrade.Pins) && a.c.scans == 0; want = want[deadlineBytes:] {
+	for ; want != "" && a.c.scans == 0; want = want[deadlineBytes:] {
 		if have, _ := a.c.ix.Get(prefixSchedule + key); !strings.Contains(have, want[:deadlineBytes]) {
 			a.problem("file %q lacks the deadline %q", key, want[:deadlineBytes])
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -26,7 +27,7 @@ func edit[M proto.Message](t *testing.T, ix *memIndex, key string, row M, change
 func full(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDo(&messages.Command{Kind: &messages.Command_RegisterWorker{RegisterWorker: &messages.RegisterWorker{
-		Node: "n-1", Worker: &messages.WorkerRow{Address: "x"}}}})
+		Node: "n-1", Worker: &messages.WorkerRow{Address: "x", MaxClusterVersion: upgrade.Newest}}}})
 	r.mustDo(keyed("k", r.put("/a", 10)))
 	r.mustDo(r.put("/big", bodies(70)...))
 	upload := r.mustDo(r.inSession(stage(0, 0, r.extents(1, bodies(65)...)))).Id
@@ -56,7 +57,7 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		damage func(t *testing.T, r *rig)
 		says   string
 	}{
-		"live records": {volume(func(v *messages.VolumeRow) { v.LiveRecords = proto.Int64(-1) }), "live records"},
+		"live records": {volume(func(v *messages.VolumeRow) { v.LiveRecords = -1 }), "live records"},
 		"live bytes":   {volume(func(v *messages.VolumeRow) { v.LiveBytes++ }), "live bytes"},
 		"committed end": {volume(func(v *messages.VolumeRow) { v.CommittedEnd = 60 }),
 			"committed up to 60"},

@@ -10,7 +10,6 @@ import (
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -127,7 +126,7 @@ func (c *Catalog) addVersion(e entry, tenant, path string, current, row *message
 func (c *Catalog) link(tenant, path string, row *messages.FileRow) {
 	if row.Old() {
 		// older ones expire first
-		row.AgesFromMs = max(c.agesFrom(), c.before(tenant, path, row.VersionID()).GetAgesFromMs())
+		row.AgesFromMs = max(c.expiry.RunningMs, c.before(tenant, path, row.VersionID()).GetAgesFromMs())
 		if !row.Versioned {
 			c.set(nullKey(tenant, path), hex(row.VersionID(), 16))
 		}
@@ -162,31 +161,22 @@ func (c *Catalog) markDeleted(e entry, tenant, path string, current *messages.Fi
 // renew gives a row a new version and removes its place in a history and its lock.
 func (c *Catalog) renew(row *messages.FileRow, version uint64) {
 	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
-	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.born(), 0
+	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.expiry.RunningMs, 0
 }
 
 // share lets a row that was copied from another one refer to the same records. Both have the same manifest, if any.
-// Before cluster version 5 the row gets a copy of it, with the unused id `manifest`.
-func (c *Catalog) share(row *messages.FileRow, manifest uint64) {
-	if row.Manifest == 0 {
-		return
-	}
-	if c.since(upgrade.Pins) {
+func (c *Catalog) share(row *messages.FileRow) {
+	if row.Manifest != 0 {
 		c.addOwner(row.Manifest)
-		return
 	}
-	for first := uint64(0); first < row.ManifestExtents; first += ManifestChunkExtents {
-		c.writeManifest(manifest, first, c.chunk(row.Manifest, uint32(first/ManifestChunkExtents)))
-	}
-	row.Manifest = manifest
 }
 
 // copyOf returns a new version with the content and attributes of a row.
-func (c *Catalog) copyOf(e entry, row *messages.FileRow, manifest uint64) *messages.FileRow {
+func (c *Catalog) copyOf(e entry, row *messages.FileRow) *messages.FileRow {
 	row = proto.CloneOf(row)
 	c.renew(row, e.index)
 	c.chargeMeta(row)
-	c.share(row, manifest)
+	c.share(row)
 	return row
 }
 
@@ -195,7 +185,7 @@ func (c *Catalog) moveVersioned(
 	e entry, move *messages.MoveFile, source, target *messages.FileRow,
 ) *messages.CommandResult {
 	tenant := move.Tenant
-	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source, e.index))
+	res := c.addVersion(e, tenant, move.To, target, c.copyOf(e, source))
 	c.removeFile(e, tenant, move.From, source)
 	return res
 }
@@ -242,7 +232,8 @@ func (c *Catalog) deleteVersion(e entry, tenant, path string, row *messages.File
 	c.noteEdit(e, tenant)
 	if next := c.Newest(tenant, path); next.Old() && !next.DeleteMarker {
 		c.unlink(tenant, path, next)
-		next.FirstVersion, next.Version, next.ReplacedStamp, next.AgesFromMs = next.VersionID(), e.index, 0, c.born()
+		next.FirstVersion, next.Version = next.VersionID(), e.index
+		next.ReplacedStamp, next.AgesFromMs = 0, c.expiry.RunningMs
 		c.link(tenant, path, next)
 	}
 	return &messages.CommandResult{
@@ -257,7 +248,7 @@ func (c *Catalog) rollBack(e entry, tenant string, steps []*messages.ChangeVersi
 		return refused
 	}
 	res := &messages.CommandResult{Version: e.index}
-	for i, step := range steps {
+	for _, step := range steps {
 		switch row, current := c.Version(tenant, step.Path, step.VersionId), c.Version(tenant, step.Path, 0); {
 		case row == nil:
 		case step.VersionId == 0:
@@ -265,7 +256,7 @@ func (c *Catalog) rollBack(e entry, tenant string, steps []*messages.ChangeVersi
 		case !row.Old():
 			res = fileResult(row, row)
 		default:
-			restored := c.copyOf(e, row, extraManifest(e, i))
+			restored := c.copyOf(e, row)
 			restored.RestoredFrom = row.VersionID()
 			restored.ModifiedUnixMs = e.cmd.ProposedUnixMs // tools that compare times must see a change
 			res = c.addVersion(e, tenant, step.Path, current, restored)
@@ -301,7 +292,7 @@ func (c *Catalog) checkRollBack(tenant string, steps []*messages.ChangeVersion_S
 
 // setMeta changes a hidden entry of a version's metadata, such as its S3 tags. Version and time stay.
 func (c *Catalog) setMeta(change *messages.ChangeVersion, row *messages.FileRow) *messages.CommandResult {
-	before := quota.ChargeMeta(c.cluster, row.Meta)
+	before := quota.ChargeMeta(row.Meta)
 	if row.Meta == nil {
 		row.Meta = map[string]string{}
 	}

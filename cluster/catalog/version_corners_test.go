@@ -167,15 +167,6 @@ func TestComposeFile_RemovesNoSourceButTheRecordOfAnUpload(t *testing.T) {
 	assert.False(t, newRig(t).composeRemoves("/source"))
 }
 
-func TestVersion_UploadsAreOrdinaryFilesBeforeVersionThree(t *testing.T) {
-	r := emptyRig(t)
-	first := bootstrap()
-	first.GetBootstrap().ClusterVersion = 2
-	r.mustDo(first)
-	assert.False(t, r.composeRemoves(model.UploadsDir+"u"), "older nodes keep the record")
-	assert.Zero(t, r.c.ExpireAfter(), "older nodes have no expiry row")
-}
-
 func TestPage_ListsAGroupWhoseFirstFileIsDeleted(t *testing.T) {
 	r := versionedRig(t)
 	r.mustDo(r.put("/d/a", 1))

@@ -29,7 +29,7 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		expired := c.expiredOf(m.Tenant)
 		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
 			rule = proto.CloneOf(rule)
-			rule.KeepSeconds = cmp.Or(rule.KeepSeconds, c.lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds)
+			rule.KeepSeconds = c.lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds
 			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
 			rule.Lock = c.lockRuleFor(m.Tenant, rule.Prefix)
 			reply.Rules = append(reply.Rules, rule)
@@ -41,9 +41,7 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		if h.stamp, err = c.moment(m); err != nil {
 			return &messages.ListReply{Error: messages.FromError(err)}
 		}
-		if reply.AtUnixUs = messages.StampTime(h.stamp).UnixMicro(); c.since(5) {
-			reply.AtUnixUs = int64(h.stamp) | math.MinInt64
-		}
+		reply.AtUnixUs = int64(h.stamp) | math.MinInt64
 		h.walk()
 	default:
 		h.walk()
@@ -110,7 +108,7 @@ func (h *history) walk() {
 			return
 		}
 		listed, next := h.selectRow(row)
-		listed = listed && !(m.Of == messages.List_MOMENT && h.c.inStaging(name)) // staged files have no history
+		listed = listed && !(m.Of == messages.List_MOMENT && model.InStaging(name)) // staged files have no history
 		if listed && room == 0 {
 			break
 		}

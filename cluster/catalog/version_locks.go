@@ -91,7 +91,7 @@ func (c *Catalog) changesInPlace(local *messages.FileRow, in *messages.LinkEntry
 	if !link.SameVersion(local, in.Stamp, in.Row.ModifiedUnixMs) {
 		return false
 	}
-	return local.Lock == nil || !c.since(7) ||
+	return local.Lock == nil ||
 		local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row))
 }
 

@@ -155,7 +155,7 @@ func (s *lockSite) anyCommand() *messages.Command {
 			Prefix: dir, ExpireAfterSeconds: s.rng.Uint64N(9), KeepVersionsSeconds: new(s.rng.Uint64N(3)), Evict: true,
 		})
 	case 10, 11:
-		return expire(0)
+		return expire()
 	case 12:
 		at := strings.LastIndexByte(path, '/')
 		cmd = compose(file(anyPath(), 10),
@@ -195,7 +195,7 @@ func (s *lockSite) checkLocksEnd() {
 	}
 	for range 4 {
 		*s.now, s.running = *s.now+6*3600_000, s.running+6*3600_000
-		for s.apply(expire(0)).Id != 0 {
+		for s.apply(expire()).Id != 0 {
 		}
 	}
 	for _, f := range s.all() {

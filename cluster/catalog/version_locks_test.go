@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -79,15 +78,6 @@ func TestLock_ThatIsNotValidIsRefused(t *testing.T) {
 	}
 }
 
-func TestLock_NeedsClusterVersion6(t *testing.T) {
-	put := newRig(t).put("/f", 1)
-	put.GetPutFile().File.Lock = legalHold(true)
-	for _, cmd := range []*messages.Command{put, lockRule("/", 0, 0), setLock("/f", 0, nil)} {
-		_, err := upgrade.Fit(cmd, 5)
-		assert.Equal(t, model.CodeConflict, model.CodeOf(err), "%v", cmd)
-	}
-}
-
 func TestLock_ALinkCarriesLocksAndEachClusterReleasesItsOwn(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(lockRule("/m/", model.Compliance, 60))
@@ -113,26 +103,22 @@ func TestLock_ALinkChangesOnlyTagsAndACLOfALockedVersion(t *testing.T) {
 		"type":     func(row *messages.FileRow) { row.ContentType = "forged/type" },
 		"metadata": func(row *messages.FileRow) { row.Meta["wrapped-key"] = "forged" },
 	} {
-		for version, want := range map[uint32]int{6: 1, 7: 2} {
-			a, b, _ := linkedAtVersions(t, version, version)
-			b.mustDo(lockRule("/m/", model.Compliance, 60))
-			a.mustDo(a.put("/m/f", 10))
-			ship(a, b)
-			a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=1"))
-			a.mustDo(setMeta("/m/f", 0, model.MetaACL, "public"))
-			ship(a, b)
-			require.Len(t, b.versions(), 1, "tags and ACL change in place")
+		a, b, _ := linkedBothWays(t)
+		b.mustDo(lockRule("/m/", model.Compliance, 60))
+		a.mustDo(a.put("/m/f", 10))
+		ship(a, b)
+		a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=1"))
+		a.mustDo(setMeta("/m/f", 0, model.MetaACL, "public"))
+		ship(a, b)
+		require.Len(t, b.versions(), 1, "tags and ACL change in place")
 
-			a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=2"))
-			forged := a.fresh(1 << 40).Entries[0]
-			forge(forged.Row)
-			if version >= 7 {
-				b.limit(35) // the file, and less than a second one
-				assert.EqualValues(t, messages.LinkVerdict_LINK_NO_QUOTA, b.mustDo(offer(forged)).Verdicts[0], name)
-				b.limit(100)
-			}
-			b.mustDo(offer(forged))
-			assert.Len(t, b.versions(), want, "forged %s, cluster version %d", name, version)
-		}
+		a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=2"))
+		forged := a.fresh(1 << 40).Entries[0]
+		forge(forged.Row)
+		b.limit(35) // the file, and less than a second one
+		assert.EqualValues(t, messages.LinkVerdict_LINK_NO_QUOTA, b.mustDo(offer(forged)).Verdicts[0], name)
+		b.limit(100)
+		b.mustDo(offer(forged))
+		assert.Len(t, b.versions(), 2, "forged %s", name)
 	}
 }

@@ -10,14 +10,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // ruleFor returns the versioning rule that applies to a path or a prefix, or nil.
 func (c *Catalog) ruleFor(tenant, path string) *messages.VersioningRow {
 	rules := c.rules[tenant]
-	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) || c.inStaging(path) {
+	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) || model.InStaging(path) {
 		return nil
 	}
 	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
@@ -53,7 +52,7 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	case model.CheckTenant(tenant) != nil:
 		return refuse("bad_tenant")
 	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil ||
-		strings.HasPrefix(prefix, model.RecordsDir) || c.inStaging(prefix) && set.State != 0:
+		strings.HasPrefix(prefix, model.RecordsDir) || model.InStaging(prefix) && set.State != 0:
 		return refuse("bad_prefix")
 	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
 		return badField("state")
@@ -70,18 +69,15 @@ func (c *Catalog) setVersioning(e entry, set *messages.SetVersioning) *messages.
 	}
 	before := c.ruleFor(tenant, prefix)
 	rule := &messages.VersioningRow{
-		Prefix: prefix, State: set.State, KeepSeconds: before.GetKeepSeconds(),
+		Prefix: prefix, State: set.State,
 		CompleteStamp: c.completeStamp(e, tenant, before),
 		Lock:          cmp.Or(proto.CloneOf(set.Lock), c.rules[tenant][prefix].GetLock()),
 	}
-	if set.SetKeep && c.since(upgrade.Pins) {
+	if set.SetKeep {
 		c.setKeep(tenant, prefix, new(set.KeepSeconds))
-	} else if set.SetKeep {
-		rule.KeepSeconds = set.KeepSeconds
 	}
 	c.setRule(tenant, rule)
 	c.noteEdit(e, tenant)
-	c.expireWithin(rule.KeepSeconds)
 	return &messages.CommandResult{Version: e.index}
 }
 

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
@@ -55,7 +54,7 @@ func (m *clockModel) run(d time.Duration) {
 	end := m.now + d
 	for m.nextExpire <= end {
 		m.now = max(m.now, m.nextExpire)
-		m.log(expire(m.c.ExpireAfter()))
+		m.log(expire())
 		m.nextExpire = m.now + m.c.ExpireAfter()
 	}
 	m.now = end
@@ -192,31 +191,12 @@ func TestMoment_ASmallStepBackSparesDistantMoments(t *testing.T) {
 	m.requireAnswered(after)
 }
 
-// rigOfVersion is a catalog that works as an older cluster version, and whose only node knows the newest.
-func rigOfVersion(t *testing.T, version uint32, cluster string) *rig {
+// rigOf returns the catalog of a cluster with one node and one volume.
+func rigOf(t *testing.T, cluster string) *rig {
 	r, boot := emptyRig(t), bootstrap()
-	boot.GetBootstrap().ClusterVersion, boot.GetBootstrap().ClusterId = version, cluster
+	boot.GetBootstrap().ClusterId = cluster
 	r.mustDo(boot)
 	r.mustDo(createVolume(model.TierCritical, "n-1"))
 	r.mustDo(register("n-1", nil))
 	return r
-}
-
-func TestMoment_FromBeforeVersionFiveStaysReadable(t *testing.T) {
-	m := newClockModel(rigOfVersion(t, 4, "c-1"))
-	old := m.write()
-	m.restart(3*day, year)
-	m.write()
-	assert.Zero(t, m.ix.count("h/"), "nodes of version 4 record no spans")
-	m.log(raiseVersion(5))
-	m.write()
-	m.restart(time.Second, 0)
-	corrected := m.write()
-	m.requireAnswered(old)
-	m.requireAnswered(corrected)
-	m.restart(time.Second, -30*day)
-	m.write()
-	m.restart(time.Second, 0)
-	m.requireTrue(old, 0)
-	m.requireAnswered(m.write())
 }

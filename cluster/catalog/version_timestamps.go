@@ -50,7 +50,7 @@ func (c *Catalog) nextStamp(e entry, tenant string) uint64 {
 // noteClock records the master's time for all tenants with versioning, so that spans also cover idle periods,
 // and for all links.
 func (c *Catalog) noteClock(e entry) {
-	if !c.since(5) || e.cmd.GetExpire() == nil && e.cmd.GetMasterStarted() == nil || e.cmd.ProposedUnixMs == 0 {
+	if e.cmd.GetExpire() == nil && e.cmd.GetMasterStarted() == nil || e.cmd.ProposedUnixMs == 0 {
 		return
 	}
 	for _, tenant := range slices.Sorted(maps.Keys(c.rules)) {
@@ -65,19 +65,14 @@ func (c *Catalog) noteClock(e entry) {
 // step of the clock, a long silence and a new master begin a new span.
 func (c *Catalog) readClock(e entry, tenant string, clock *messages.VersionClock) uint64 {
 	era, now := len(clock.EraStarts), e.cmd.ProposedUnixMs*1000
-	stamp, last, tolerance := stampOf(era, now), max(clock.NewestStamp, clock.Span.GetLast()), uint64(maxStepBack)
-	if !c.since(5) {
-		tolerance = 60_000_000
-	} else if clock.Span == nil {
+	stamp, last := stampOf(era, now), max(clock.NewestStamp, clock.Span.GetLast())
+	if clock.Span == nil {
 		last = max(last, stamp)
 		clock.Span = &span{First: last}
 	}
-	if stamp+tolerance < last && era < maxEras {
+	if stamp+maxStepBack < last && era < maxEras {
 		stamp = stampOf(era+1, now)
 		clock.EraStarts = append(clock.EraStarts, stamp)
-	}
-	if !c.since(5) {
-		return stamp
 	}
 	stamp = max(stamp, last)
 	if eraOf(stamp) > era || stamp > last+maxSilence || e.cmd.GetMasterStarted() != nil {

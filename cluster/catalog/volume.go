@@ -8,7 +8,6 @@ import (
 
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -91,9 +90,6 @@ func (c *Catalog) createVolume(e entry, create *messages.CreateVolume) *messages
 	}
 	if single {
 		row.LicensedCopies = 1
-	}
-	if c.since(upgrade.RecordCounts) {
-		row.LiveRecords = new(int64)
 	}
 	cluster.NextVolume++
 	for _, node := range create.Members {

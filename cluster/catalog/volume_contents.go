@@ -81,7 +81,7 @@ func (w *namedWalk) step(key string, chunk uint32) (again string, at uint32, mor
 		if extents == nil {
 			return last, 0, true
 		}
-		w.take(owner.named, uint64(chunk)*ManifestChunkExtents, extents)
+		w.take(owner.named, extents)
 	}
 	return owner.key, chunk, true
 }
@@ -145,17 +145,16 @@ func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest 
 	}
 	tenant, path := SplitFileKey(rest)
 	owner.named = &messages.NamedExtent{Tenant: tenant, Path: path, Version: row.VersionID()}
-	w.take(owner.named, 0, row.Extents)
+	w.take(owner.named, row.Extents)
 	return owner, row.Manifest
 }
 
 // take adds the extents that are in one of the volumes.
-func (w *namedWalk) take(owner *messages.NamedExtent, first uint64, extents []*messages.Extent) {
-	for i, e := range extents {
+func (w *namedWalk) take(owner *messages.NamedExtent, extents []*messages.Extent) {
+	for _, e := range extents {
 		if w.volumes[e.Volume] {
 			w.found = append(w.found, &messages.NamedExtent{
-				Tenant: owner.Tenant, Path: owner.Path, Version: owner.Version, Upload: owner.Upload,
-				Position: first + uint64(i), Extent: e,
+				Tenant: owner.Tenant, Path: owner.Path, Version: owner.Version, Upload: owner.Upload, Extent: e,
 			})
 		}
 	}

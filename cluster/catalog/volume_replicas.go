@@ -137,8 +137,7 @@ func (c *Catalog) enoughCopies(row *messages.VolumeRow, stay, removed []*message
 	return have >= max(1, min(wanted, c.ableToHold(removed)))
 }
 
-// ableToHold counts the hosts that can hold a copy, without the workers whose copies are removed. Before cluster
-// version 7 it counts workers.
+// ableToHold counts the hosts that can hold a copy, without the workers whose copies are removed.
 func (c *Catalog) ableToHold(without []*messages.VolumeMember) int {
 	hosts := make(map[string]bool)
 	for node, w := range c.workers { // a set: the order does not matter
@@ -147,7 +146,7 @@ func (c *Catalog) ableToHold(without []*messages.VolumeMember) int {
 			slices.ContainsFunc(without, func(m *messages.VolumeMember) bool { return m.Node == node }) {
 			continue
 		}
-		if w.Host != "" && c.since(7) {
+		if w.Host != "" {
 			node = "\x00" + w.Host
 		}
 		hosts[node] = true

@@ -157,21 +157,19 @@ func TestMarkDamaged_ACopyThatIsStillBeingMadeMayBeFoundDamaged(t *testing.T) {
 	assert.Equal(t, []string{"w-1", "w-2", "w-3", "w-4?!"}, r.members(v))
 }
 
-func TestChangeMembers_FromVersion7OnTheCopiesThatMustStayAreCountedByHost(t *testing.T) {
-	for version, accepted := range map[uint32]bool{6: false, 7: true} {
-		r := rigOfVersion(t, version, "c-1")
-		for i, host := range []string{"a", "b", "c", "a"} {
-			r.mustDo(register(fmt.Sprintf("w-%d", i+1), func(w *messages.WorkerRow) {
-				w.RaftId, w.Host = uint64(i+1), host
-			}))
-		}
-		r.mustDo(remove("n-1", true))
-		r.session = r.mustDo(openSession("n-gw", 1)).Id
-		v := r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3")).Id
-		r.mustDo(r.inSession(putFile(&messages.PutFile{File: file("/users/a", 10), Extents: r.extents(v, 10)})))
-		s := seal(v, 1, r.volume(v).CommittedEnd)
-		s.GetSealVolume().Intact = []string{"w-1", "w-2", "w-3"}
-		r.mustDo(s)
-		assert.Equal(t, accepted, r.do(r.change(v, nil, "w-3")).Err("change") == nil, "version %d", version)
+func TestChangeMembers_TheCopiesThatMustStayAreCountedByHost(t *testing.T) {
+	r := rigOf(t, "c-1")
+	for i, host := range []string{"a", "b", "c", "a"} {
+		r.mustDo(register(fmt.Sprintf("w-%d", i+1), func(w *messages.WorkerRow) {
+			w.RaftId, w.Host = uint64(i+1), host
+		}))
 	}
+	r.mustDo(remove("n-1", true))
+	r.session = r.mustDo(openSession("n-gw", 1)).Id
+	v := r.mustDo(createVolume(model.TierCritical, "w-1", "w-2", "w-3")).Id
+	r.mustDo(r.inSession(putFile(&messages.PutFile{File: file("/users/a", 10), Extents: r.extents(v, 10)})))
+	s := seal(v, 1, r.volume(v).CommittedEnd)
+	s.GetSealVolume().Intact = []string{"w-1", "w-2", "w-3"}
+	r.mustDo(s)
+	r.mustDo(r.change(v, nil, "w-3"))
 }

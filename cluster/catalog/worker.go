@@ -75,7 +75,7 @@ func (c *Catalog) registerWorker(e entry, register *messages.RegisterWorker) *me
 		return refuse("worker_left", "node", node)
 	case old.GetIncarnation() > row.Incarnation:
 		return refuse("stale_incarnation", "incarnation", decimal(old.Incarnation))
-	case row.MaxClusterVersion != 0 && row.MaxClusterVersion < uint64(c.cluster.ClusterVersion):
+	case row.MaxClusterVersion < uint64(c.cluster.ClusterVersion):
 		return refuse("version_too_old", "has", decimal(row.MaxClusterVersion),
 			"needs", decimal(uint64(c.cluster.ClusterVersion)))
 	case old.GetRaftId() != 0 && row.RaftId != 0 && old.RaftId != row.RaftId && row.Incarnation == old.Incarnation:
@@ -274,11 +274,7 @@ func (c *Catalog) dropLeft(e entry, v *volume) {
 func (c *Catalog) lose(e entry, row *messages.VolumeRow, from uint64) {
 	row.Lost = append(row.Lost, &messages.LostRange{From: from, To: row.CommittedEnd, LoggedAt: e.index})
 	c.lostAt = e.index
-	lost := &event{Number: row.Id}
-	if c.since(7) {
-		lost.Subject = decimal(uint64(row.Tier))
-	}
-	c.record(e, messages.EventRow_CONTENT_LOST, lost)
+	c.record(e, messages.EventRow_CONTENT_LOST, &event{Number: row.Id, Subject: decimal(uint64(row.Tier))})
 }
 
 // verifyMember records that a member's copy of a sealed volume is whole.

@@ -13,7 +13,7 @@ func TestFreeable_CountsTheRecordsToMoveOnlyOnRoomyDisks(t *testing.T) {
 	for _, state := range []messages.VolumeState{messages.VolumeState_OPEN, messages.VolumeState_SEALED} {
 		for records, worthIt := range map[int64]bool{1000: true, 1_000_000: false} {
 			row := &messages.VolumeRow{
-				State: state, CommittedEnd: 100 << 20, SealedEnd: 100 << 20, LiveBytes: 50 << 20, LiveRecords: &records,
+				State: state, CommittedEnd: 100 << 20, SealedEnd: 100 << 20, LiveBytes: 50 << 20, LiveRecords: records,
 				Members: []*messages.VolumeMember{{Node: "a", Verified: true}},
 			}
 			assert.Equal(t, worthIt, s.freeable(row, Roomy), "%v with %d records", state, records)

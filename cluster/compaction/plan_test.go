@@ -180,7 +180,7 @@ func TestPlan_AMoveMustFreeMoreThanItsCommandCosts(t *testing.T) {
 		{"tiny files and no dead space", 1024 * mib, 10_000_000, false, false},
 	} {
 		row := volume(2, sealed, 1024*mib, c.live)
-		row.LiveRecords = &c.records
+		row.LiveRecords = c.records
 		rows := []*messages.VolumeRow{volume(1, open, 0, 5), row}
 		choices := compaction.Plan(rows, nil, roomy)
 		assert.Equal(t, c.whenRoomy, len(choices) == 1, c.what)

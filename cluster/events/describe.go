@@ -30,7 +30,8 @@ var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }
 	messages.EventRow_BRAKE_RELEASED:   {"brake", warning.Info, "the storm brake was released"},
 	messages.EventRow_COPY_DAMAGED: {"volume", warning.Warning,
 		"{worker} has damaged content, first in volume {number}"},
-	messages.EventRow_CONTENT_LOST:       {"volume", warning.Critical, "content was lost, first in volume {number}"},
+	messages.EventRow_CONTENT_LOST: {"volume", warning.Critical,
+		"files of tier {subject} were lost; 'tiercel replication files' lists them"},
 	messages.EventRow_SETTINGS_CHANGED:   {"config", warning.Info, "settings changed"},
 	messages.EventRow_TIER_CHANGED:       {"config", warning.Info, "the settings of tier {number} changed"},
 	messages.EventRow_QUOTA_SET:          {"config", warning.Info, "the quota of {subject} was set to {number} bytes"},
@@ -92,9 +93,6 @@ func Describe(e *messages.EventRow) Description {
 		}
 		d.Text += " (" + what + ") " + cmp.Or(jobStates[e.JobState], "started")
 	case messages.EventRow_CONTENT_LOST:
-		if e.Subject != "" { // the tier, from cluster version 7 on
-			d.Text = "files of tier " + e.Subject + " were lost; 'tiercel replication files' lists them"
-		}
 		if e.Subject == "3" {
 			d.Severity = warning.Warning
 		}

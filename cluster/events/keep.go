@@ -3,8 +3,6 @@ package events
 import "tiercel/messages"
 
 const (
-	// Version is the first cluster version that records events.
-	Version = 4
 	// Kept is how many events the catalog keeps, the newest ones.
 	Kept = 2000
 	// MaxPage limits the events of one answer.

@@ -10,9 +10,6 @@ import (
 	"tiercel/messages"
 )
 
-// Version is the first cluster version whose nodes keep a history.
-const Version = 4
-
 // Range is the shape of a series of points.
 type Range struct{ Length, Step time.Duration }
 

@@ -99,17 +99,3 @@ func (t *Totals) Message(nodes []string, byNode ByNode) *messages.VolumeTotals {
 	}
 	return m
 }
-
-// TotalsOf sums the rows of a status. A master of an older version sends all rows instead of totals.
-func TotalsOf(s *messages.ClusterStatusReply) *messages.VolumeTotals {
-	states := make(map[string]messages.WorkerState, len(s.Workers))
-	for i, node := range s.WorkerNodes {
-		states[node] = s.Workers[i].State
-	}
-	totals, byNode := Totals{}, make(ByNode)
-	for _, row := range s.Volumes {
-		totals.Add(ShareOf(row, func(node string) messages.WorkerState { return states[node] }), 1)
-		byNode.Move(row.Id, nil, row.Nodes())
-	}
-	return totals.Message(s.WorkerNodes, byNode)
-}

@@ -81,17 +81,6 @@ func Note(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
 	return next
 }
 
-// NoteMonotonic is Note as clusters of version 1 have it: time only goes forward.
-func NoteMonotonic(old *messages.LicenseRow, nowMs int64) *messages.LicenseRow {
-	if old == nil || nowMs <= old.SeenUnixMs {
-		return nil
-	}
-	next := proto.CloneOf(old)
-	next.SeenUnixMs = nowMs
-	next.Expired = old.Expired || nowMs >= old.ExpiresUnixMs
-	return next
-}
-
 // undoesJump reports whether a time shows that the newest leap was a wrong clock.
 func undoesJump(old *messages.LicenseRow, nowMs int64) bool {
 	return old.LeaptFromUnixMs != 0 && nowMs >= old.LeaptFromUnixMs && old.SeenUnixMs-nowMs >= minStepBackMs

@@ -8,9 +8,6 @@ import (
 	"tiercel/messages"
 )
 
-// PeerTooOld is the reason for which a release is held until the other cluster has releases.
-const PeerTooOld = "the other cluster has not reported cluster version 8, which releases need; upgrade all its nodes"
-
 // Activation returns the stamp of a local activation. It is greater than all stamps that it replaces, which may be nil.
 func Activation(
 	row *messages.LinkRow, replaced []*messages.LinkStamp, origin uint64, unixMs int64,

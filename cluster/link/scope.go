@@ -18,7 +18,7 @@ const (
 	MaxLinks     = 64
 	MaxPrefixes  = 64
 	MaxEndpoints = 16
-	// MaxLinksPerTenant keeps one tenant from taking all links. It applies from cluster version 6.
+	// MaxLinksPerTenant keeps one tenant from taking all links.
 	MaxLinksPerTenant = 16
 	// MaxEntries bounds the entries of one page or command, and MaxPageBytes their encoded size.
 	MaxEntries   = 2000

@@ -27,8 +27,6 @@ const (
 	// MaxStoredPathBytes limits the path of any file: "/", a bucket's name, "/", a key, and ".s3-directory" if
 	// the key ends with "/".
 	MaxStoredPathBytes = 1 + 63 + 1 + MaxS3KeyBytes + 13
-	// LongPathsSince is the first cluster version whose catalog and volumes hold paths longer than MaxPathBytes.
-	LongPathsSince = 3
 )
 
 // MetaHidden is the prefix of metadata names that other protocols use internally. The HTTP API does not show them, and

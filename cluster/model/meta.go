@@ -80,7 +80,7 @@ func (m *Meta) Encode() (map[string]string, error) {
 	return stored, nil
 }
 
-// DecodeMeta reads the stored form. It leaves out entries that Encode rejects, which older programs may have stored.
+// DecodeMeta reads the stored form. It leaves out entries that Encode rejects, such as those of a faulty link peer.
 func DecodeMeta(stored map[string]string) Meta {
 	m := DecodeHeaders(stored)
 	for name, value := range stored {

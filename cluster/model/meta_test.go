@@ -50,7 +50,7 @@ func TestMeta_LimitsAllKindsOfEntriesTogether(t *testing.T) {
 	}
 }
 
-func TestDecodeMeta_LeavesOutWhatOlderProgramsShouldNotHaveStored(t *testing.T) {
+func TestDecodeMeta_LeavesOutInvalidEntries(t *testing.T) {
 	assert.Equal(t, model.Meta{User: stored{"good": "1"}}, model.DecodeMeta(stored{
 		"good": "1", ":content-security-policy": "img-src *", ":trailer": "Content-Type", "a b": "c", "nul": "\x00",
 		":expires": "a\r\nb",

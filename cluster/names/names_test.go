@@ -20,7 +20,7 @@ func TestTable_EachNodeHasOneNameThatSelectsOnlyIt(t *testing.T) {
 	}{
 		{"own names on one host", []string{a, b}, rows{{Name: "x", Host: "h"}, {Name: "y", Host: "h"}},
 			[]string{"x", "y"}},
-		{"an older node has only a host", []string{a}, rows{{Host: "h"}}, []string{"h"}},
+		{"the host replaces a missing name", []string{a}, rows{{Host: "h"}}, []string{"h"}},
 		{"a machine id is no name", []string{a}, rows{{Host: "0123456789abcdef0123456789abcdef"}}, []string{a}},
 		{"the id of another node is no name", []string{a, b}, rows{{Name: b}, {}}, []string{a, b}},
 		{"control characters are no name", []string{a}, rows{{Name: "x\x1b[0m"}}, []string{a}},

@@ -32,11 +32,8 @@ func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 const freeSystemBytes = 256
 
 // ChargeMeta returns the bytes that stored metadata counts against the quota: the names and values of user metadata,
-// headers and tags, and of the other system attributes beyond freeSystemBytes. It is 0 before cluster version 6.
-func ChargeMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
-	if len(meta) == 0 || cluster.GetClusterVersion() < 6 {
-		return 0
-	}
+// headers and tags, and of the other system attributes beyond freeSystemBytes.
+func ChargeMeta(meta map[string]string) int64 {
 	user, system := 0, 0
 	for name, value := range meta { // sums: the order does not matter
 		if strings.HasPrefix(name, model.MetaHidden) && name != model.MetaTags {
@@ -52,8 +49,8 @@ func ChargeMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
 const freeSharedBytes = 256
 
 // ChargeSharedMeta is ChargeMeta for a further row of a published file. Each row holds its own copy of the metadata.
-func ChargeSharedMeta(cluster *messages.ClusterRow, meta map[string]string) int64 {
-	return max(ChargeMeta(cluster, meta)-freeSharedBytes, 0)
+func ChargeSharedMeta(meta map[string]string) int64 {
+	return max(ChargeMeta(meta)-freeSharedBytes, 0)
 }
 
 // Charged returns what a row was charged when it was written, or nothing for nil. Rows record their charge, so a change

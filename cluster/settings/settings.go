@@ -29,8 +29,7 @@ type Setting struct {
 	AboveZero bool   `json:"-"`       // of a share
 	Feature   string `json:"-"`       // licence feature that the flag needs, or ""
 
-	field   protoreflect.FieldDescriptor
-	carried bool // no rule of the catalog reads it
+	field protoreflect.FieldDescriptor
 }
 
 var all = declared()
@@ -47,7 +46,6 @@ func declared() (out []Setting) {
 			continue // the version
 		}
 		s := Setting{Key: d.Key, About: d.About, AboveZero: d.AboveZero, Feature: d.Feature, field: field}
-		s.carried, _ = proto.GetExtension(field.Options(), messages.E_Carried).(bool)
 		switch field.Kind() {
 		case protoreflect.Uint64Kind:
 			s.Kind, s.Default = Whole, initially[uint64](d)
@@ -90,11 +88,10 @@ func Defaults() *messages.Settings {
 	return m
 }
 
-// WrongShare names the first share in m that is not a number from 0 to 1; empty: none. It skips carried settings,
-// because older nodes could not refuse them.
+// WrongShare names the first share in m that is not a number from 0 to 1; empty: none.
 func WrongShare(m *messages.Settings) string {
 	for _, s := range all {
-		if share, ok := s.Of(m).(float64); ok && !s.carried && !(share >= 0 && share <= 1) {
+		if share, ok := s.Of(m).(float64); ok && !(share >= 0 && share <= 1) {
 			return string(s.field.Name())
 		}
 	}

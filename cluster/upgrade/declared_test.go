@@ -1,64 +1,62 @@
 package upgrade
 
 import (
-	_ "embed"
-	"strings"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// versionOne lists every field and value that a command could hold when version 1 was released.
-//
-//go:embed testdata/version-1.txt
-var versionOne string
+// recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
+const recordedSchema = "10 c9a71a029b35ec4d"
 
-func TestCommands_WhatIsNewerThanVersionOneSaysSo(t *testing.T) {
-	first := make(map[string]bool)
-	for name := range strings.Lines(versionOne) {
-		first[strings.TrimSpace(name)] = true
-	}
-	check := func(d protoreflect.Descriptor) {
-		version, _ := since(d)
-		_, isField := d.(protoreflect.FieldDescriptor)
-		carried := isField && proto.GetExtension(d.Options(), messages.E_Carried).(bool)
-		switch name := string(d.FullName()); {
-		case first[name]:
-			assert.LessOrEqual(t, version, uint32(1), "%s has been there from the beginning", name)
-		case version < 2 && !carried:
-			assert.Fail(t, "nodes of version 1 do not know "+name,
-				"mark it with (since), or (value_since), see docs/howto/log-command.md")
-		case version > Newest:
-			assert.Fail(t, name+" belongs to a version that Newest does not reach")
+// schema is a set of descriptions of fields and enum values.
+type schema map[string]bool
+
+// add describes a message and all that it can contain, except for what is in Added.
+func (s schema) add(m protoreflect.MessageDescriptor) {
+	for i := range m.Fields().Len() {
+		f := m.Fields().Get(i)
+		line := fmt.Sprintln(f.FullName(), f.Number(), f.Kind(), f.Cardinality())
+		if s[line] || Added.of(f).Since != 0 {
+			continue
 		}
-	}
-	seen := make(map[protoreflect.FullName]bool)
-	var walk func(m protoreflect.MessageDescriptor)
-	walk = func(m protoreflect.MessageDescriptor) {
-		if seen[m.FullName()] {
-			return
+		s[line] = true
+		if f.Message() != nil {
+			s.add(f.Message())
 		}
-		seen[m.FullName()] = true
-		for i := range m.Fields().Len() {
-			f := m.Fields().Get(i)
-			check(f)
-			if version, _ := since(f); version >= 2 {
-				continue // all that is in it is as new
-			}
-			if f.Message() != nil {
-				walk(f.Message())
-			}
-			if f.Enum() != nil {
-				for j := range f.Enum().Values().Len() {
-					check(f.Enum().Values().Get(j))
-				}
+		for j := 0; f.Enum() != nil && j < f.Enum().Values().Len(); j++ {
+			if v := f.Enum().Values().Get(j); Added.of(v).Since == 0 {
+				s[fmt.Sprintln(v.FullName(), v.Number())] = true
 			}
 		}
 	}
-	walk((&messages.Command{}).ProtoReflect().Descriptor())
-	assert.Greater(t, len(seen), 40)
+}
+
+func TestFormat_ChangesWithTheCommandsAndRows(t *testing.T) {
+	s, rows := schema{}, messages.File_messages_rows_proto.Messages()
+	s.add((&messages.Command{}).ProtoReflect().Descriptor())
+	s.add((&messages.EventRow{}).ProtoReflect().Descriptor())
+	for i := range rows.Len() {
+		s.add(rows.Get(i))
+	}
+	digest := sha256.Sum256(fmt.Append(nil, slices.Sorted(maps.Keys(s))))
+	assert.Equal(t, recordedSchema, fmt.Sprintf("%d %x", model.Format, digest[:8]),
+		"raise model.Format unless only names have changed, then update recordedSchema; see docs/howto/format.md")
+
+	assert.True(t, slices.IsSortedFunc(Added, func(a, b Addition) int { return cmp.Compare(a.Since, b.Since) }))
+	for _, a := range Added {
+		_, err := protoregistry.GlobalFiles.FindDescriptorByName(a.Name)
+		assert.NoError(t, err, a.Name)
+		assert.True(t, a.Since > model.Format && a.Since <= Newest, "%s has a version of another program", a.Name)
+	}
 }

@@ -6,8 +6,8 @@
 // cluster works as a version that all nodes know (ClusterRow.cluster_version). The master lets nothing
 // newer into the log, and raises the version by a command once every node can follow.
 //
-// Commands, fields and enum values declare their version with the options of messages/options.proto. A rule of
-// cluster/catalog that changes asks Catalog.since. docs/howto/log-command.md shows both.
+// A rolling upgrade stays within one model.Format. New commands, fields and enum values declare their version in Added.
+// A rule of cluster/catalog that changes asks Catalog.since. docs/howto/format.md shows both.
 //
 // The codes of its warnings are in cluster/warning.
 package upgrade

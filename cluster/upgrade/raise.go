@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/warning"
@@ -11,15 +12,21 @@ import (
 // Progress is the progress of a cluster's upgrade.
 type Progress struct {
 	Version uint32   // current cluster version
-	Known   uint32   // the newest that this program and all nodes know
-	Older   []string // nodes that do not know the newest version of this program
+	Known   uint32   // the newest that all nodes know
+	Older   []string // nodes that know fewer versions than some other node
 }
 
 // Of returns the progress over all workers that have not left. These include all voters and learners.
 func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow) Progress {
-	s := Progress{Version: cluster.GetClusterVersion(), Known: Newest, Older: Older(Newest, nodes, rows)}
-	for s.Known > 1 && len(Older(s.Known, nodes, rows)) > 0 {
-		s.Known--
+	var known []uint32
+	for _, w := range rows {
+		if w.State != messages.WorkerState_LEFT {
+			known = append(known, uint32(w.MaxClusterVersion))
+		}
+	}
+	s := Progress{Version: cluster.GetClusterVersion()}
+	if len(known) > 0 {
+		s.Known, s.Older = slices.Min(known), Older(slices.Max(known), nodes, rows)
 	}
 	return s
 }
@@ -27,8 +34,7 @@ func Of(cluster *messages.ClusterRow, nodes []string, rows []*messages.WorkerRow
 // Older returns the nodes that do not know a version.
 func Older(version uint32, nodes []string, rows []*messages.WorkerRow) (out []string) {
 	for i, w := range rows {
-		// A row without a version was written by version 1.
-		if w.State != messages.WorkerState_LEFT && max(1, w.MaxClusterVersion) < uint64(version) {
+		if w.State != messages.WorkerState_LEFT && w.MaxClusterVersion < uint64(version) {
 			out = append(out, nodes[i])
 		}
 	}
@@ -46,8 +52,6 @@ const maxNamed = 5
 // Notice explains why an upgrade is not complete and what to do, or returns nil.
 func (s Progress) Notice(settings *messages.Settings) *messages.Warning {
 	switch {
-	case s.Version == 0 || s.Version >= Newest:
-		return nil
 	case len(s.Older) > 0:
 		nodes := strings.Join(s.Older[:min(maxNamed, len(s.Older))], ", ")
 		if more := len(s.Older) - maxNamed; more > 0 {
@@ -56,7 +60,7 @@ func (s Progress) Notice(settings *messages.Settings) *messages.Warning {
 		return warning.UpgradeUnderWay.Newf(
 			"the cluster is being upgraded: it works as version %d until %s runs the newer program too, "+
 				"or is removed from the cluster", s.Version, nodes)
-	case settings.GetHoldVersion():
+	case s.Known > s.Version && settings.GetHoldVersion():
 		return warning.UpgradeHeld.Newf(
 			"all nodes are upgraded, and the cluster keeps version %d because upgrade.hold is set: "+
 				"a node can still go back to the older program. "+

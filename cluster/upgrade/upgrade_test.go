@@ -11,6 +11,17 @@ import (
 	"tiercel/messages"
 )
 
+// next is a synthetic cluster version, in which the existing fields of nextAdds count as new.
+const next = Newest + 1
+
+var nextAdds = Additions{
+	{Name: "tiercel.v1.Conditions.source", Since: next, Optional: true},
+	{Name: "tiercel.v1.Conditions.source_version", Since: next, Optional: true},
+	{Name: "tiercel.v1.Command.evict", Since: next},
+	{Name: "tiercel.v1.Extent.offset", Since: next},
+	{Name: "tiercel.v1.ChangeVersion.SET_LOCK", Since: next},
+}
+
 func copyOnto(source string) *messages.Command {
 	return &messages.Command{Session: 7, Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
 		File: &messages.FileAttributes{
@@ -22,11 +33,11 @@ func copyOnto(source string) *messages.Command {
 
 func TestFit_LeavesOutWhatAnOlderClusterDoesWithout(t *testing.T) {
 	cmd := copyOnto("/a")
-	same, err := Fit(cmd, Newest)
+	same, err := nextAdds.Fit(cmd, next)
 	require.NoError(t, err)
 	assert.Same(t, cmd, same)
 
-	older, err := Fit(cmd, 1)
+	older, err := nextAdds.Fit(cmd, Newest)
 	require.NoError(t, err)
 	want := copyOnto("")
 	want.GetPutFile().File.Conditions.SourceVersion = 0
@@ -34,38 +45,31 @@ func TestFit_LeavesOutWhatAnOlderClusterDoesWithout(t *testing.T) {
 	assert.Equal(t, "/a", cmd.GetPutFile().File.Conditions.Source, "what was sent is not changed")
 
 	plain := &messages.Command{Kind: &messages.Command_DropVolume{DropVolume: &messages.DropVolume{Volume: 1}}}
-	same, err = Fit(plain, 1)
+	same, err = nextAdds.Fit(plain, Newest)
 	require.NoError(t, err)
 	assert.Same(t, plain, same)
 }
 
 func TestFit_RefusesWhatAnOlderClusterCannotFollow(t *testing.T) {
-	newer := &messages.Command{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: 1}}}
-	_, err := Fit(newer, 1)
-	require.Error(t, err)
-	assert.Equal(t, model.CodeConflict, model.CodeOf(err))
-	assert.Contains(t, err.Error(), "version 2")
-	assert.Contains(t, err.Error(), "raise_version")
-
-	// The command that raises the version is of the version that it raises to.
-	raise := &messages.Command{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: 2}}}
-	same, err := Fit(raise, 1)
-	require.NoError(t, err)
-	assert.Same(t, raise, same)
-}
-
-func TestAsSeenBy_AnOlderProgramFindsNoKind(t *testing.T) {
-	raise := &messages.Command{
-		Session: 4, Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: 2}},
+	for name, cmd := range map[string]*messages.Command{
+		"Command.evict": {Kind: &messages.Command_Evict{Evict: &messages.Evict{}}},
+		"Extent.offset": {Kind: &messages.Command_PutFile{
+			PutFile: &messages.PutFile{Extents: []*messages.Extent{{}, {Offset: 1}}},
+		}},
+		"SET_LOCK": {Kind: &messages.Command_ChangeVersion{
+			ChangeVersion: &messages.ChangeVersion{Action: messages.ChangeVersion_SET_LOCK},
+		}},
+	} {
+		_, err := nextAdds.Fit(cmd, Newest)
+		assert.Equal(t, model.CodeConflict, model.CodeOf(err), name)
+		assert.ErrorContains(t, err, name)
+		_, err = nextAdds.Fit(cmd, next)
+		assert.NoError(t, err)
 	}
-	seen := AsSeenBy(raise, 1)
-	assert.Nil(t, seen.Kind)
-	assert.EqualValues(t, 4, seen.Session)
-	assert.NotNil(t, raise.Kind)
 }
 
-func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
-	cluster := &messages.ClusterRow{ClusterVersion: 1}
+func TestProgress_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
+	cluster := &messages.ClusterRow{ClusterVersion: Newest}
 	nodes := []string{"a", "b", "c"}
 	rows := func(knows ...uint64) (out []*messages.WorkerRow) {
 		for _, k := range knows {
@@ -73,27 +77,25 @@ func TestStand_TheOldestNodeThatHasNotLeftDecides(t *testing.T) {
 		}
 		return out
 	}
-	all := Of(cluster, nodes, rows(Newest, Newest, 9))
-	assert.Equal(t, Progress{Version: 1, Known: Newest}, all)
+	all := Of(cluster, nodes, rows(next, next, next))
+	assert.Equal(t, Progress{Version: Newest, Known: next}, all)
 	assert.True(t, all.Due(nil))
 	assert.False(t, all.Due(&messages.Settings{HoldVersion: true}))
 
-	for _, oldest := range []uint64{0, 1} {
-		s := Of(cluster, nodes, rows(Newest, oldest, Newest))
-		assert.Equal(t, Progress{Version: 1, Known: 1, Older: []string{"b"}}, s)
-		assert.False(t, s.Due(nil))
-	}
-	assert.Contains(t, Of(cluster, nodes, rows(1, Newest, 1)).Notice(nil).GetText(), "until a, c runs")
+	s := Of(cluster, nodes, rows(next, Newest, next))
+	assert.Equal(t, Progress{Version: Newest, Known: Newest, Older: []string{"b"}}, s)
+	assert.False(t, s.Due(nil))
+	assert.Contains(t, Of(cluster, nodes, rows(Newest, next, Newest)).Notice(nil).GetText(), "until a, c runs")
 	assert.Contains(t, all.Notice(&messages.Settings{HoldVersion: true}).GetText(), "upgrade.hold=false")
 	assert.Empty(t, all.Notice(nil))
 	assert.Empty(t,
-		Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes,
-			rows(Newest, Newest, Newest)).Notice(&messages.Settings{HoldVersion: true}))
-	gone := rows(Newest, 1, Newest)
+		Of(&messages.ClusterRow{ClusterVersion: next}, nodes,
+			rows(next, next, next)).Notice(&messages.Settings{HoldVersion: true}))
+	gone := rows(next, Newest, next)
 	gone[1].State = messages.WorkerState_LEFT
 	assert.True(t, Of(cluster, nodes, gone).Due(nil))
 	gone[1].State = messages.WorkerState_DECOMMISSIONED // it may come back, with what it holds
 	assert.False(t, Of(cluster, nodes, gone).Due(nil))
-	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: Newest}, nodes, rows(Newest, Newest, Newest)).Due(nil))
+	assert.False(t, Of(&messages.ClusterRow{ClusterVersion: next}, nodes, rows(next, next, next)).Due(nil))
 	assert.False(t, Of(nil, nil, nil).Due(nil), "there is no cluster yet")
 }

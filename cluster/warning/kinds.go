@@ -41,5 +41,4 @@ var (
 	RecoveryScan        = declare("recovery_scan", Warning, "tiercel workers")
 	LogGivenUp          = declare("log_given_up", Info, "")
 	ChangesRedone       = declare("changes_redone", Warning, "")
-	Other               = declare("other", Warning, "")
 )

@@ -92,15 +92,6 @@ func AddTo(report *messages.CapacityReport, warnings []*messages.Warning) {
 	all := slices.Concat(report.Warnings, warnings)
 	slices.SortStableFunc(all, func(a, b *messages.Warning) int { return Rank(b.Severity) - Rank(a.Severity) })
 	report.Warnings = all[:min(len(all), maxInReport)]
-	report.Notices = Texts(report.Warnings)
-}
-
-// In returns the warnings of a report, which may come from a program that sends only texts.
-func In(report *messages.CapacityReport) []*messages.Warning {
-	if len(report.Warnings) > 0 {
-		return report.Warnings
-	}
-	return Other.Each(report.Notices...)
 }
 
 // NamedOf joins the names, and adds "and N more" if count exceeds their number.

@@ -10,15 +10,13 @@ import (
 	"tiercel/messages"
 )
 
-func TestReport_KeepsTheWorstAndIsReadByOlderPrograms(t *testing.T) {
+func TestReport_KeepsTheWorst(t *testing.T) {
 	report := &messages.CapacityReport{}
 	AddTo(report, ClockWrong.Each(make([]string, maxInReport)...))
 	AddTo(report, OnNode("n-1", CertificateExpired.Each("bad \xff")))
-	require.Len(t, In(report), maxInReport)
-	assert.Equal(t, "certificate_expired", In(report)[0].Code)
-
-	older := In(&messages.CapacityReport{Notices: report.Notices})[0]
-	assert.Equal(t, []string{"other", "n-1: bad ?"}, []string{older.Code, older.Text})
+	require.Len(t, report.Warnings, maxInReport)
+	assert.Equal(t, "certificate_expired", report.Warnings[0].Code)
+	assert.Equal(t, "n-1: bad ?", report.Warnings[0].Text)
 }
 
 func TestNewf_CutsALongTextToValidUTF8(t *testing.T) {

@@ -62,7 +62,7 @@ func (v *View) parts() (nodes []string, parts []capacity.Part) {
 
 // nameDisk adds a worker to the warnings of its sum.
 func (v *View) nameDisk(sum *messages.CapacityReport, node string, r *messages.CapacityReport) {
-	warning.AddTo(sum, warning.OnNode(node, warning.In(r)))
+	warning.AddTo(sum, warning.OnNode(node, r.Warnings))
 	full := placement.ShortOfSpace(r)
 	if full && len(sum.FullDisks) < MaxNamed {
 		sum.FullDisks = append(sum.FullDisks, node)

@@ -92,7 +92,7 @@ func prepareBackup(c *request.Call) (made *messages.PrepareBackupReply, err erro
 	}
 	for {
 		made, err = request.Operate[*messages.PrepareBackupReply](c,
-			&messages.PrepareBackup{Polls: true, Pending: pending})
+			&messages.PrepareBackup{Pending: pending})
 		if err != nil || made.Pending == 0 || polls != "" && pending != 0 {
 			return made, err
 		}

@@ -85,7 +85,6 @@ func FuzzQuota(f *testing.F) {
 			require.NoError(t, model.CheckTenant(change.Tenant))
 			said, remove, limit := obj["limit_bytes"], change.Remove, change.LimitBytes
 			if files := change.Files; files != nil {
-				require.Negative(t, limit, "an older master must reject it")
 				said, remove, limit = obj["limit_files"], files.Remove, files.Files
 			}
 			require.Equal(t, said == nil, remove)

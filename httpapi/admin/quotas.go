@@ -87,8 +87,7 @@ func ChangeQuota(c *request.Call) error {
 	return c.AnswerValue(newQuota(reply.GetQuota()))
 }
 
-// decodeQuota returns one change for each limit that is given. The limit on files comes first, because an older cluster
-// rejects it. The error lists all problems.
+// decodeQuota returns one change for each limit that is given. The error lists all problems.
 func decodeQuota(obj parse.Object) (changes []*messages.ChangeQuota, err error) {
 	p := &parse.Problems{}
 	tenant, isText := obj["tenant"].(string)
@@ -99,7 +98,7 @@ func decodeQuota(obj parse.Object) (changes []*messages.ChangeQuota, err error) 
 	}
 	if v, given := obj["limit_files"]; given {
 		files := &messages.SetFileLimit{Tenant: tenant, Remove: v == nil, Files: decodeLimit(p, "files", v)}
-		changes = append(changes, &messages.ChangeQuota{Tenant: tenant, LimitBytes: -1, Files: files})
+		changes = append(changes, &messages.ChangeQuota{Tenant: tenant, Files: files})
 	}
 	if v, given := obj["limit_bytes"]; given {
 		changes = append(changes,

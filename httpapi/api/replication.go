@@ -47,10 +47,10 @@ type AffectedFile struct {
 	Path      string   `json:"path"`
 	Version   uint64   `json:"version"`
 	SizeBytes int64    `json:"size_bytes"`
-	Tier      int      `json:"tier,omitempty"` // missing while the master runs an older program
-	State     string   `json:"state"`          // of its worst piece: stranded, damaged, lost
-	VolumeIDs []uint64 `json:"volume_ids"`     // that hold such pieces, the first 64
-	Old       bool     `json:"old,omitempty"`  // an old version, not the current file
+	Tier      int      `json:"tier"`
+	State     string   `json:"state"`         // of its worst piece: stranded, damaged, lost
+	VolumeIDs []uint64 `json:"volume_ids"`    // that hold such pieces, the first 64
+	Old       bool     `json:"old,omitempty"` // an old version, not the current file
 	// ReleaseID and ReleaseDirectory are set for a file of a release, which is not the plain file at Path.
 	ReleaseID        string `json:"release_id,omitempty"`
 	ReleaseDirectory string `json:"release_directory,omitempty"`

@@ -35,6 +35,9 @@ func ServeCall(c *request.Call) error {
 	if c.Env.Config.Links == nil {
 		return request.NoRoute(c)
 	}
+	if err := messages.CheckLinkFormat("the calling cluster", string(c.HTTP.Request.Header.ContentType())); err != nil {
+		return err
+	}
 	x, answered := &linkExchange{s: c.Env, memory: c.Share(credit.Whole), ctx: c.BaseContext()}, false
 	defer func() {
 		if !answered {

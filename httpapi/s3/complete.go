@@ -232,7 +232,7 @@ func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileR
 			stored.value = metaDefaultSum.In(row.Meta)
 		}
 		if parts[i] = (checksum.Part{Sum: stored.value, Size: row.SizeBytes}); stored.value == "" {
-			return sum{}, nil // an older program stored this part
+			return sum{}, nil // the part was not stored through S3
 		}
 	}
 	join, suffix := whole.algorithm.Combine, ""

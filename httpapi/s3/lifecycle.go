@@ -85,7 +85,7 @@ func (r *request) replaceLifecycle(change func(dir string, old lifecycleRules) (
 	if err == nil && change != nil {
 		set.Rules, err = change(set.Prefix, old)
 	}
-	if err == nil && len(old)+len(set.Rules) > 0 { // before cluster version 5 even an empty change fails
+	if err == nil && len(old)+len(set.Rules) > 0 {
 		_, err = r.Store.SetLifecycle(r.ctx, set)
 	}
 	return err

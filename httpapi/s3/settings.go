@@ -60,11 +60,7 @@ func (r *request) getPolicyStatus() error {
 	})
 }
 
-const (
-	rootPublicBlock = "PublicAccessBlockConfiguration"
-	// publicBlockSince is the first cluster version in which every node enforces a public access block.
-	publicBlockSince = 6
-)
+const rootPublicBlock = "PublicAccessBlockConfiguration"
 
 type publicAccessBlock struct {
 	BlockPublicAcls, IgnorePublicAcls, BlockPublicPolicy, RestrictPublicBuckets bool
@@ -83,14 +79,6 @@ func (r *request) putPublicAccessBlock() error {
 	var in publicAccessBlock
 	if err := r.decode(rootPublicBlock, &in); err != nil {
 		return err
-	}
-	status, err := r.Store.Cluster(r.ctx)
-	if err != nil {
-		return err
-	}
-	if version := status.GetCluster().GetClusterVersion(); version < publicBlockSince {
-		return model.Errorf(model.CodeConflict, "change bucket", "a public access block needs cluster version %d, and "+
-			"the cluster works as version %d until all of its nodes are upgraded", publicBlockSince, version)
 	}
 	text, err := encodeXML(rootPublicBlock, in)
 	if err != nil {

@@ -141,7 +141,7 @@ func (*rowStore) Extents(_ context.Context, _, _ string, row *messages.FileRow) 
 }
 
 func (*rowStore) Cluster(context.Context) (*messages.ClusterStatusReply, error) {
-	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{ClusterVersion: publicBlockSince}}, nil
+	return &messages.ClusterStatusReply{Cluster: &messages.ClusterRow{}}, nil
 }
 
 func (*rowStore) TierOf([]*messages.TierRow, string) (model.Tier, string) {

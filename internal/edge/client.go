@@ -168,12 +168,7 @@ func (c *Client) mutate(ctx context.Context, op string, msg messages.Headed) (*m
 // while there is no master, and is then marked unchecked.
 func (c *Client) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
 	req.Header = &messages.Header{CheckedOnly: req.Header.GetCheckedOnly()}
-	r, err := consult[*messages.ListReply](ctx, c, "list", req)
-	if err == nil && req.Of == messages.List_MOMENT && r.AtUnixUs == 0 {
-		return nil, model.Errorf(model.CodeConflict, "list",
-			"the master runs a program that keeps no old versions; upgrade all nodes first")
-	}
-	return r, err
+	return consult[*messages.ListReply](ctx, c, "list", req)
 }
 
 // Status returns the state of the cluster, with the totals of all volumes and at least the rows of those on the nodes.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -138,6 +139,7 @@ func TestHostile_StreamsOfPeersCanDoNoMoreThanPeersMay(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { assert.NoError(t, conn.Close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx = metadata.AppendToOutgoingContext(ctx, "tiercel-format", strconv.Itoa(model.Format))
 	defer cancel()
 
 	t.Run("an unknown method is refused", func(t *testing.T) {

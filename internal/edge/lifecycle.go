@@ -15,7 +15,7 @@ func (c *Client) Lifecycle(ctx context.Context, tenant, prefix string) (rules []
 }
 
 // SetLifecycle replaces lifecycle rules, and returns how many it has removed. It returns invalid_argument for a bad
-// rule, license_denied for a move to a tier that is not licensed, and conflict before cluster version 5.
+// rule, and license_denied for a move to a tier that is not licensed.
 func (c *Client) SetLifecycle(ctx context.Context, set *messages.SetLifecycle) (removed int, err error) {
 	if err := c.checkMoves(ctx, set); err != nil {
 		return 0, err

@@ -26,7 +26,7 @@ func consult[R messages.Answer](ctx context.Context, c *Client, op string, msg m
 // Cluster returns the state of the cluster and its workers, without volume rows, and what the licence allows.
 func (c *Client) Cluster(ctx context.Context) (*messages.ClusterStatusReply, error) {
 	r, err := consult[*messages.ClusterStatusReply](ctx, c, "read the cluster's row",
-		&messages.ClusterStatus{Header: &messages.Header{}, OpenVolumesOnly: true, Select: &messages.VolumeSelection{}})
+		&messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{}})
 	if err == nil {
 		r.License = describeLicense(r)
 	}

@@ -6,12 +6,11 @@ import (
 	"slices"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // shareable returns the source of a copy if the copy can refer to its records, and nil if it must be written: in
-// another tier, before cluster version 5, or if a replica of the source is damaged or away.
+// another tier, or if a replica of the source is damaged or away.
 func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages.StatReply {
 	s, err := c.stat(ctx, &messages.Stat{
 		Header: &messages.Header{CheckedOnly: true}, Tenant: req.Tenant, Path: req.CopyOf.Path,
@@ -21,7 +20,7 @@ func (c *Client) shareable(ctx context.Context, req *model.PutRequest) *messages
 	if tier == model.TierUnset {
 		tier = model.Tier(s.GetTierOf())
 	}
-	if err != nil || s.ClusterVersion < upgrade.Pins || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 {
+	if err != nil || model.Tier(s.Row.Tier) != tier || len(s.Away) > 0 {
 		return nil
 	}
 	for _, v := range s.Volumes {

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -28,7 +27,7 @@ func newShareRig() *shareRig {
 	r := &shareRig{pinRig: newPinRig()}
 	r.file.Tier, r.file.Crc32C = 1, crc32c(r.whole)
 	r.source = &messages.StatReply{
-		Row: r.file, ClusterVersion: upgrade.Pins, TierOf: 1,
+		Row: r.file, TierOf: 1,
 		Volumes: []*messages.VolumeRow{on(1, "n-2"), on(2, "n-2"), on(3, "n-2")},
 	}
 	r.edge = New(Config{
@@ -69,7 +68,6 @@ func TestCopy_SharesTheRecordsOfItsSourceAndReportsTheirVolumes(t *testing.T) {
 func TestCopy_WritesNewRecordsIfTheSourceIsNotFitToShare(t *testing.T) {
 	for name, change := range map[string]func(*messages.StatReply){
 		"the target is in another tier": func(s *messages.StatReply) { s.TierOf = 2 },
-		"the cluster is not upgraded":   func(s *messages.StatReply) { s.ClusterVersion-- },
 		"a worker is down":              func(s *messages.StatReply) { s.Away = []string{"n-3"} },
 		"a replica is damaged":          func(s *messages.StatReply) { s.Volumes[2].Members[0].Damaged = true },
 		"a range is lost": func(s *messages.StatReply) {

@@ -3,7 +3,6 @@ package edge
 import (
 	"context"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -12,14 +11,9 @@ import (
 func (c *Client) StatVersion(
 	ctx context.Context, tenant, path string, id uint64, withVolumes bool,
 ) (*messages.StatReply, error) {
-	r, err := c.stat(ctx, &messages.Stat{
+	return c.stat(ctx, &messages.Stat{
 		Header: &messages.Header{}, Tenant: tenant, Path: path, VersionId: id, WithVolumes: withVolumes,
 	})
-	// During an upgrade, an older master answers with the current version.
-	if err == nil && id != 0 && id != model.NullVersion && id != r.Row.VersionID() && id != r.Row.Version {
-		return nil, model.Errorf(model.CodeNotFound, "stat", "%s has no version %d", path, id)
-	}
-	return r, err
 }
 
 // SetVersioning creates, changes or removes the versioning rule of a directory.

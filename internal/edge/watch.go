@@ -11,7 +11,7 @@ import (
 // the newest events may be missing then, but none is wrong, because a catalog applies only committed entries.
 func (c *Client) Events(ctx context.Context, q *messages.EventQuery) (_ *messages.EventPage, unchecked bool, _ error) {
 	const op = "read events"
-	question := &messages.ClusterStatus{Header: &messages.Header{}, OpenVolumesOnly: true, Events: q}
+	question := &messages.ClusterStatus{Header: &messages.Header{}, Select: &messages.VolumeSelection{}, Events: q}
 	ready, why := c.Ready()
 	if ready {
 		r, err := consult[*messages.ClusterStatusReply](ctx, c, op, question)

@@ -10,7 +10,6 @@ import (
 const lastUnixMs = 253_402_300_799_999
 
 // imported returns a copy of an entry of the other cluster, without the attributes that no client could have stored.
-// The file is not rejected for them, because an older program may have stored them.
 func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 	if sent.GetRow() == nil {
 		return sent, nil

@@ -11,7 +11,6 @@ import (
 func (s *Service) Held(ctx context.Context, name, after string, limit uint32) (*messages.LinkPage, error) {
 	query := &messages.LinkQuery{
 		Of: messages.LinkQuery_QUEUE, Queue: messages.LinkQueue_LINK_HELD, After: after, Limit: limit,
-		ForOperator: true,
 	}
 	return s.cfg.Cluster.ReadLink(ctx, &messages.LinkRef{Name: name}, query, false)
 }

@@ -38,8 +38,7 @@ func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
 // open pins the version of a file that is current in the sending cluster, and makes it the one to send. Choosing and
 // pinning it in one call leaves no round trip in which it can be replaced.
 func (l *lane) open(ctx context.Context, t *transfer) error {
-	// A cluster of version 4 ignores Open, and reads the one byte.
-	opened, err := l.from.fetch(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Open: true, Length: 1}})
+	opened, err := l.from.fetch(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Open: true}})
 	if err := refusal(opened, err); err != nil {
 		return err
 	}

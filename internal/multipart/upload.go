@@ -151,7 +151,7 @@ func (u *Upload) cleanUp(ctx context.Context) {
 	if err == nil {
 		next, err = u.record(ctx) // after the listing: an upload that begins later has no part in it
 	}
-	if next.GetVersion() == u.Record.Version { // the catalog had a newer file of a link, or works as version 2
+	if next.GetVersion() == u.Record.Version { // the catalog had a newer file of a link
 		left, next = append(left, &messages.ListedFile{Path: u.recordPath(), Row: next}), nil
 	}
 	if err == nil {

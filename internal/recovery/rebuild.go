@@ -7,44 +7,22 @@ import (
 
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// checkHold returns conflict if the recovery would raise a cluster version that an operator holds back. It cannot keep
-// that version: without the scan, the cluster would discard the content that is newer than its catalog.
-func (b *base) checkHold() error {
-	cluster := b.cat.Cluster()
-	if !cluster.GetSettings().GetHoldVersion() || cluster.ClusterVersion >= upgrade.Scan {
-		return nil
-	}
-	return model.Errorf(model.CodeConflict, b.op,
-		"upgrade.hold keeps this cluster at version %d, but the scan for content that is newer than the catalog needs "+
-			"version %d. Nothing was changed. Add --raise-version to continue; then no node can go back to the older "+
-			"program. To keep version %[1]d, run this command with the older program, which may lose that content",
-		cluster.ClusterVersion, upgrade.Scan)
-}
-
-// nextGeneration turns the catalog into that of a new generation. It also raises the cluster version to the one that
-// the scan of the volumes needs, because absent workers would hold an upgrade back.
+// nextGeneration turns the catalog into that of a new generation.
 func (b *base) nextGeneration(generation uint64, fork string, first model.NodeID, now time.Time) error {
 	index := b.cat.Applied() + b.cat.GapBefore(generation)
-	for i, cmd := range []*messages.Command{
-		{Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
+	res, err := b.cat.Apply(index, &messages.Command{
+		ProposedUnixMs: now.UnixMilli(),
+		Kind: &messages.Command_RecoverCatalog{RecoverCatalog: &messages.RecoverCatalog{
 			Generation: generation, Fork: fork, Cause: "recovered by an operator", Founder: string(first),
-		}}},
-		{Kind: &messages.Command_RaiseVersion{RaiseVersion: &messages.RaiseVersion{Version: upgrade.Scan}}},
-	} {
-		cmd.ProposedUnixMs = now.UnixMilli()
-		res, err := b.cat.Apply(index+uint64(i), cmd)
-		if err == nil {
-			err = res.Err(b.op)
-		}
-		if err != nil {
-			return err
-		}
+		}},
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+	return res.Err(b.op)
 }
 
 // describe adds to the report what is in the catalog, and which workers and files are absent.

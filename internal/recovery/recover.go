@@ -36,8 +36,6 @@ type Options struct {
 	Generation uint64
 	// DiscardLog recovers without checking whether a log is intact.
 	DiscardLog bool
-	// RaiseVersion recovers even if that raises a cluster version that upgrade.hold keeps.
-	RaiseVersion bool
 	// Stop interrupts the recovery when it is closed, unless the catalog is already rebuilt. It may be nil.
 	Stop <-chan struct{}
 	// Step is told what the recovery does next. It may be nil.
@@ -97,19 +95,14 @@ func Restore(opt Options) (*Report, error) {
 }
 
 // Recover rebuilds the catalog and, with Apply, creates a log with it in the first directory. Errors are model.Error:
-// not_found if there is no checkpoint or backup; conflict if the directories do not belong together, if a log is
-// intact, or if the cluster version is held. Without Apply it returns the same errors.
+// not_found if there is no checkpoint or backup; conflict if the directories do not belong together or a log is
+// intact; invalid_argument for an input of another format. Without Apply it returns the same errors.
 func Recover(opt Options) (*Report, error) {
 	return withSources(opt, func(s *sources) error { return s.recover(opt) })
 }
 
 func (s *sources) recover(opt Options) error {
 	s.survey()
-	for _, from := range opt.Carried {
-		if err := s.addExport(from); err != nil {
-			return err
-		}
-	}
 	report := &s.report
 	base, err := s.base(opt.Backup)
 	if err != nil {
@@ -121,9 +114,6 @@ func (s *sources) recover(opt Options) error {
 	if opt.Generation != 0 && opt.Generation < report.Generation {
 		return model.Errorf(model.CodeConflict, s.op,
 			"generation %d has been used already; the next is %d", opt.Generation, report.Generation)
-	}
-	if err := base.checkHold(); err != nil && !opt.RaiseVersion {
-		return err
 	}
 	if opt.Apply {
 		s.beginChanges()

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/store/datadir"
 	"tiercel/store/kv/lsm"
+	"tiercel/store/snapshot"
 	"tiercel/store/volume"
 )
 
@@ -74,6 +75,9 @@ func (s *sources) openAll(opt Options) error {
 		s.op = "restore"
 		return s.refuseUsed(opt.Dirs)
 	}
+	if err := s.readInputs(opt); err != nil {
+		return err
+	}
 	for _, d := range opt.Dirs {
 		if err := s.open(d, opt); err != nil {
 			return err
@@ -94,6 +98,29 @@ func (s *sources) openAll(opt Options) error {
 	return nil
 }
 
+// readInputs checks the format of all inputs, and adds the exports. It comes first, because opening a directory
+// writes to it.
+func (s *sources) readInputs(opt Options) error {
+	for _, d := range opt.Dirs {
+		isNew, err := datadir.IsNew(d.FS)
+		if err != nil {
+			return model.Errorf(model.CodeOf(err), op, "%s: %s", d.Name, text(err))
+		}
+		if isNew {
+			return model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name)
+		}
+	}
+	for _, from := range opt.Carried {
+		if err := s.addExport(from); err != nil {
+			return err
+		}
+	}
+	if opt.Backup.Name == "" {
+		return nil
+	}
+	return snapshot.CheckHeader(opt.Backup.FS, opt.Backup.Name)
+}
+
 // refuseUsed returns an error unless dirs is one empty directory.
 func (s *sources) refuseUsed(dirs []Dir) error {
 	isNew, err := datadir.IsNew(dirs[0].FS)
@@ -109,9 +136,6 @@ func (s *sources) refuseUsed(dirs []Dir) error {
 }
 
 func (s *sources) open(d Dir, opt Options) error {
-	if isNew, err := datadir.IsNew(d.FS); err != nil || isNew && !opt.restore {
-		return errors.Join(err, model.Errorf(model.CodeNotFound, op, "%s is not the data directory of a node", d.Name))
-	}
 	dir, err := datadir.Open(d.FS, opt.Random, opt.restore)
 	if err != nil {
 		return model.Errorf(model.CodeOf(err), s.op, "%s: %s", d.Name, text(err))

@@ -3,7 +3,7 @@
 //
 // A directory may be given with or without its last slash. A ref is the name of a release, its id, or
 // model.LatestRelease. Errors are model.Error; cluster/model/releases.go lists their reasons. Every method returns
-// invalid_argument for a malformed argument, and conflict before cluster version 8. A missing release is not_found with
+// invalid_argument for a malformed argument. A missing release is not_found with
 // model.ReasonNoRelease. Reads wait for a master, so they are never stale.
 //
 // Read first: change.go, then read.go.

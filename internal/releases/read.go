@@ -13,12 +13,7 @@ import (
 
 func (s Service) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
 	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, s.Tenant
-	page, err := s.Store.List(ctx, req)
-	if err == nil && req.Of != messages.List_RELEASES && len(page.Releases) != 1 {
-		return nil, model.Errorf(model.CodeConflict, "release",
-			"the master runs a program without releases; upgrade all nodes first")
-	}
-	return page, err
+	return s.Store.List(ctx, req)
 }
 
 // List returns the releases of a directory, newest first.

@@ -16,9 +16,8 @@ import (
 )
 
 const (
-	versionFile   = "VERSION"
-	lockFile      = "LOCK"
-	formatVersion = "1\n"
+	versionFile = "VERSION"
+	lockFile    = "LOCK"
 	// dirLostFound is in the root of some new file systems.
 	dirLostFound = "lost+found"
 )
@@ -113,7 +112,7 @@ func (d *Dir) prepare(random io.Reader, joins bool, judge func(NodeFile) error) 
 		return files.Unavailable(err, op, "tmp/ cannot be emptied")
 	}
 	if fresh {
-		if err := files.Replace(d.FS, versionFile, []byte(formatVersion)); err != nil {
+		if err := files.Replace(d.FS, versionFile, fmt.Appendln(nil, model.Format)); err != nil {
 			return files.Unavailable(err, op, "VERSION cannot be written")
 		}
 	}
@@ -147,13 +146,8 @@ func checkVersion(fsys vfs.FS) (fresh bool, err error) {
 	const op = "open data directory"
 	text, err := vfs.ReadFile(fsys, versionFile, 64)
 	switch {
-	case err == nil && string(text) == formatVersion:
-		return false, nil
 	case err == nil:
-		return false, model.Errorf(model.CodeInvalidArgument, op,
-			"VERSION says format %q; this program reads format %q: use the program that wrote it, "+
-				"or choose another directory with --data-dir",
-			strings.TrimSpace(string(text)), strings.TrimSpace(formatVersion))
+		return false, model.CheckFormat(op, "the data directory (file VERSION)", strings.TrimSpace(string(text)))
 	case errors.Is(err, vfs.ErrTooLong):
 		return false, model.Errorf(model.CodeInvalidArgument, op,
 			"VERSION is not a format version; choose another directory with --data-dir")
@@ -168,9 +162,9 @@ func checkVersion(fsys vfs.FS) (fresh bool, err error) {
 		switch name {
 		case nodeFile, files.LogDir + "/", files.VolumesDir + "/", files.SnapshotsDir + "/", files.QuarantineDir + "/":
 			return false, model.Errorf(model.CodeCorrupt, op,
-				"VERSION is missing but %s is there; if the data is of format %s, write that number into VERSION, "+
+				"VERSION is missing but %s is there; if the data is of format %d, write that number into VERSION, "+
 					"else restore the directory",
-				name, strings.TrimSpace(formatVersion))
+				name, model.Format)
 		}
 	}
 	return true, checkEmpty(fsys, names)

@@ -78,34 +78,13 @@ type nodeYAML struct {
 	Checksum string `yaml:"checksum"`
 }
 
-// checksum covers the values in a fixed order, so it does not depend on the form of the YAML.
+// checksum covers the values in a fixed order, so it does not depend on the form of the YAML. It also covers the
+// format, so that an edit of VERSION does not make a program open a directory of another format.
 func (n NodeFile) checksum() string {
-	text := fmt.Sprintf("%q %q %d %d %d %d %d", n.NodeID, n.ClusterID, n.RaftID, n.Generation, n.Incarnation,
-		n.HighestEpoch.Generation, n.HighestEpoch.Term)
-	if n.Joined || len(n.Peers) > 0 || n.Fork != "" || n.TakenOverAt != 0 || n.SupersededBy != 0 {
-		text += fmt.Sprintf(" %t %q %q %d %d", n.Joined, n.Peers, n.Fork, n.TakenOverAt, n.SupersededBy)
-	}
-	if len(n.Superseded) > 0 {
-		text += fmt.Sprintf(" %d", n.Superseded)
-	}
-	if n.HeldLog {
-		text += " held"
-	}
-	if n.Abandoned {
-		text += " abandoned"
-	}
-	if n.StaleAt != 0 {
-		text += fmt.Sprintf(" stale %d", n.StaleAt)
-	}
-	if n.RefusedAddress != "" {
-		text += fmt.Sprintf(" refused %q", n.RefusedAddress)
-	}
-	if n.RestoredDisk != "" {
-		text += fmt.Sprintf(" restored %q", n.RestoredDisk)
-	}
-	if n.GaveUpLog != "" {
-		text += fmt.Sprintf(" gave up %q %d", n.GaveUpLog, n.ReplacedFrom)
-	}
+	text := fmt.Sprintf("%d %q %q %d %d %d %d %d %t %q %q %d %d %d %t %t %d %q %q %q %d", model.Format,
+		n.NodeID, n.ClusterID, n.RaftID, n.Generation, n.Incarnation, n.HighestEpoch.Generation, n.HighestEpoch.Term,
+		n.Joined, n.Peers, n.Fork, n.TakenOverAt, n.SupersededBy, n.Superseded, n.HeldLog, n.Abandoned, n.StaleAt,
+		n.RefusedAddress, n.RestoredDisk, n.GaveUpLog, n.ReplacedFrom)
 	return fmt.Sprintf("%08x", crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli)))
 }
 

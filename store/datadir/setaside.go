@@ -11,7 +11,7 @@ import (
 	"tiercel/store/vfs"
 )
 
-// The id of a fork begins with the command that created it. Older versions wrote "f-" for both.
+// The id of a fork begins with the command that created it.
 const (
 	ForkOfTakeover = "t-"
 	ForkOfRecovery = "f-" // recover or restore

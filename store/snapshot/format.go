@@ -11,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/s2"
 
+	"tiercel/cluster/model"
 	"tiercel/store/internal/files"
 	"tiercel/store/kv"
 )
@@ -24,7 +25,6 @@ import (
 //	chunk   pairs 4, length when unpacked 4, s2 block of (key length, key, value length, value)…, lengths as uvarint
 //	trailer pairs 8, chunks 8, xxhash64 over the unpacked chunks 8
 const (
-	formatNumber   = 1
 	snapshotSuffix = ".snap"
 
 	headerMagic  = 0x48534354 // "TCSH"
@@ -112,7 +112,7 @@ func blockLength(p []byte) (magic uint32, payload int, err error) {
 }
 
 func (m *Meta) encode() []byte {
-	buf := le.AppendUint32(nil, formatNumber)
+	buf := le.AppendUint32(nil, model.Format)
 	buf = le.AppendUint32(buf, m.ClusterVersion)
 	buf = le.AppendUint64(buf, m.Index)
 	buf = le.AppendUint64(buf, m.Term)
@@ -121,13 +121,18 @@ func (m *Meta) encode() []byte {
 	return append(buf, m.StateHash...)
 }
 
+// otherFormat is the error for an intact header with this format.
+type otherFormat uint32
+
+func (f otherFormat) Error() string { return strconv.FormatUint(uint64(f), 10) }
+
 func decodeMeta(p []byte) (Meta, error) {
 	const fixed = 28
+	if len(p) >= 4 && le.Uint32(p) != model.Format {
+		return Meta{}, otherFormat(le.Uint32(p))
+	}
 	if len(p) < fixed {
 		return Meta{}, errBlockShort
-	}
-	if v := le.Uint32(p); v != formatNumber {
-		return Meta{}, fmt.Errorf("it has format version %d; this program knows %d", v, formatNumber)
 	}
 	m := Meta{ClusterVersion: le.Uint32(p[4:]), Index: le.Uint64(p[8:]), Term: le.Uint64(p[16:])}
 	conf := le.Uint32(p[24:])

@@ -44,6 +44,14 @@ func IsFile(fsys vfs.FS, name string) bool {
 	return err != nil || le.Uint32(magic[:]) == headerMagic
 }
 
+// CheckHeader returns the error that LoadFile would return for the header of a file, such as that of another format.
+func CheckHeader(fsys vfs.FS, name string) error {
+	r := Reader{fs: fsys, name: name, index: anyIndex}
+	defer r.Close()
+	_, err := r.Next()
+	return err
+}
+
 // anyIndex makes loadFile accept a snapshot of any index.
 const anyIndex = 1<<64 - 1
 
@@ -152,7 +160,10 @@ func (r *Reader) explain(err error) error {
 		return nil
 	}
 	var callback fnError
+	var format otherFormat
 	switch {
+	case errors.As(err, &format):
+		return model.CheckFormat(opLoad, r.name, format.Error())
 	case errors.As(err, &callback):
 		return callback.error
 	case files.IsReadFailure(err):

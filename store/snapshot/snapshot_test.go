@@ -328,3 +328,16 @@ func TestIndex_LoadFillsFromASnapshot(t *testing.T) {
 	assert.Equal(t, allPairs(x), allPairs(y))
 	assert.Equal(t, 5000, y.Len())
 }
+
+func TestLoadFile_RejectsAnotherFormat(t *testing.T) {
+	for _, format := range []uint32{model.Format - 1, model.Format + 1} {
+		fs := vfs.NewMemFS(1)
+		f, err := fs.Create("backup")
+		require.NoError(t, err)
+		_, err = f.WriteAt(appendBlock(nil, headerMagic, le.AppendUint32(nil, format)), 0)
+		require.NoError(t, err)
+		_, err = LoadFile(fs, "backup", nil)
+		assert.Equal(t, model.ReasonFormat, model.ReasonOf(err), "%v", err)
+		assert.Equal(t, err, CheckHeader(fs, "backup"))
+	}
+}

@@ -25,7 +25,6 @@ const DataStart = 32
 const (
 	volumeMagic   = "TIERCELV"
 	metaMagic     = "TIERCELM"
-	formatNumber  = 1
 	metaBlock     = 4096
 	metaHints     = 2
 	metaFileBytes = metaBlock * (1 + metaHints)
@@ -88,7 +87,7 @@ func copyName(tier model.Tier, id model.VolumeID, ext string) string {
 func encodeVolumeHeader(tier model.Tier, id model.VolumeID) []byte {
 	buf := make([]byte, 0, DataStart)
 	buf = append(buf, volumeMagic...)
-	buf = le.AppendUint32(buf, formatNumber)
+	buf = le.AppendUint32(buf, model.Format)
 	buf = le.AppendUint32(buf, uint32(tier))
 	buf = le.AppendUint64(buf, uint64(id))
 	buf = le.AppendUint32(buf, crc32.Checksum(buf, castagnoli))
@@ -99,7 +98,7 @@ func encodeVolumeHeader(tier model.Tier, id model.VolumeID) []byte {
 func (m *volumeMeta) encode() []byte {
 	buf := make([]byte, 0, metaFileBytes)
 	buf = append(buf, metaMagic...)
-	buf = le.AppendUint32(buf, formatNumber)
+	buf = le.AppendUint32(buf, model.Format)
 	var flags byte
 	if m.fenced {
 		flags |= metaFenced
@@ -143,8 +142,8 @@ func decodeVolumeMeta(p []byte) (volumeMeta, error) {
 		return m, errors.New("it does not begin as a volume's meta")
 	case le.Uint32(p[metaBodyBytes-4:]) != crc32.Checksum(p[:metaBodyBytes-4], castagnoli):
 		return m, errors.New("it does not match its checksum")
-	case le.Uint32(p[8:]) != formatNumber:
-		return m, fmt.Errorf("it has format version %d; this program knows %d", le.Uint32(p[8:]), formatNumber)
+	case le.Uint32(p[8:]) != model.Format:
+		return m, fmt.Errorf("it has format version %d; this program knows %d", le.Uint32(p[8:]), model.Format)
 	}
 	m.tier = model.Tier(p[12])
 	m.fenced, m.sealed = p[13]&metaFenced != 0, p[13]&metaSealed != 0

@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"strconv"
 	"strings"
+
+	"tiercel/cluster/model"
 )
 
 // A segment file is a header and frames; each frame is what one append wrote, or
@@ -25,7 +27,6 @@ import (
 //	76 4  zero
 const (
 	segmentMagic  = "TIERCELW"
-	formatNumber  = 1
 	segmentHeader = 80
 	segmentSuffix = ".wal"
 
@@ -95,7 +96,7 @@ func decodeState(p []byte) HardState {
 func (h *header) encode() []byte {
 	buf := make([]byte, 0, segmentHeader)
 	buf = append(buf, segmentMagic...)
-	buf = le.AppendUint32(buf, formatNumber)
+	buf = le.AppendUint32(buf, model.Format)
 	flags := uint32(0)
 	if h.hasState {
 		flags = flagHasState
@@ -118,9 +119,9 @@ func decodeHeader(p []byte) (header, error) {
 		return header{}, errors.New("it does not begin as a log segment")
 	case le.Uint32(p[72:]) != crc32.Checksum(p[:72], castagnoli):
 		return header{}, errors.New("the segment's header does not match its checksum")
-	case le.Uint32(p[8:]) != formatNumber:
+	case le.Uint32(p[8:]) != model.Format:
 		return header{}, fmt.Errorf("the segment has format version %d; this program knows %d",
-			le.Uint32(p[8:]), formatNumber)
+			le.Uint32(p[8:]), model.Format)
 	}
 	h := header{
 		seq: le.Uint64(p[16:]), supersedes: le.Uint64(p[24:]), first: le.Uint64(p[32:]), prevTerm: le.Uint64(p[40:]),

@@ -93,8 +93,6 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onPrepareBackup(ctx, m)
 	case *messages.ReleaseBackup:
 		a.onReleaseBackup(ctx, m)
-	case *messages.ReadIndexReply:
-		a.onBackupIndex(ctx, m)
 	case *messages.DescribeArchive:
 		a.onDescribe(ctx, m)
 	case messages.Headed:

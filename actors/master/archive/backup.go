@@ -16,11 +16,8 @@ import (
 type backupWait struct {
 	to          *actor.PID
 	header      *messages.Header
-	number      uint64
 	index       uint64                  // that the snapshot must include, and its pin's id; 0: not known yet
-	unpinned    bool                    // the cluster makes no pin for it
 	taken       *messages.SnapshotTaken // nil until its snapshot is complete
-	polls       bool                    // the sender asks again after a reply with Pending
 	since       time.Time
 	requestedAt time.Time
 }
@@ -32,8 +29,7 @@ const (
 	backupAgain   = 2 * time.Second  // retry interval
 )
 
-// onPrepareBackup logs a pin first, or else gets a read index, so that the backup includes every write acknowledged
-// before the request.
+// onPrepareBackup logs a pin first, so that the backup includes every write acknowledged before the request.
 func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBackup) {
 	if len(a.backups) >= maxBackups {
 		a.answerBackup(ctx, &backupWait{to: ctx.Sender(), header: m.Header}, nil,
@@ -41,9 +37,8 @@ func (a *Archive) onPrepareBackup(ctx *runtime.Context, m *messages.PrepareBacku
 				"%d backups are being prepared; try again later", maxBackups))
 		return
 	}
-	a.number++
-	b := &backupWait{to: ctx.Sender(), header: m.Header, number: a.number, since: ctx.Now()}
-	b.index, b.polls = m.Pending, m.Polls
+	b := &backupWait{to: ctx.Sender(), header: m.Header, since: ctx.Now()}
+	b.index = m.Pending
 	a.backups = append(a.backups, b)
 	if b.index != 0 {
 		a.setPin(ctx, &messages.SetPin{Id: b.index}, func(*runtime.Context, *messages.CommitOutcome) {})
@@ -61,7 +56,7 @@ func (a *Archive) releasePin(ctx *runtime.Context, id uint64) {
 	a.setPin(ctx, &messages.SetPin{Id: id, Release: true}, func(*runtime.Context, *messages.CommitOutcome) {})
 }
 
-// onPinned continues a backup whose pin was made, or that gets none: before cluster version 5, or by a setting.
+// onPinned continues a backup whose pin was made, or that gets none because of a setting or the limit of pins.
 func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.CommitOutcome) {
 	switch {
 	case o.Dropped:
@@ -71,12 +66,10 @@ func (a *Archive) onPinned(ctx *runtime.Context, b *backupWait, o *messages.Comm
 			a.releasePin(ctx, id)
 		}
 		return
-	case o.Index == 0: // refused before the log
-		b.unpinned = true
 	case o.Result.GetCode() != "":
 		a.answerBackup(ctx, b, nil, o.Result.Err("backup"))
 		return
-	case b.polls && o.Result.GetId() != 0:
+	case o.Result.GetId() != 0:
 		// The sender asks again with the pin's id. If it must then turn to a new master, it keeps this pin.
 		a.endBackup(ctx, b, &messages.PrepareBackupReply{Pending: o.Index})
 		return
@@ -117,20 +110,9 @@ func (a *Archive) advanceBackup(ctx *runtime.Context, b *backupWait) {
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { a.onPinCompleted(ctx, b, o) })
 	case b.index != 0:
 		ctx.Request(log, &messages.WantSnapshot{Header: &messages.Header{}, Index: b.index})
-	case b.unpinned:
-		ctx.Request(log, &messages.ReadIndex{Header: &messages.Header{Request: b.number}})
 	default:
 		a.setPin(ctx, &messages.SetPin{},
 			func(ctx *runtime.Context, o *messages.CommitOutcome) { a.onPinned(ctx, b, o) })
-	}
-}
-
-func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
-	for _, b := range a.backups {
-		if b.number == m.Header.GetRequest() && b.index == 0 && m.Error == nil {
-			b.index = max(m.Index, 1)
-			a.advanceBackup(ctx, b)
-		}
 	}
 }
 
@@ -138,7 +120,7 @@ func (a *Archive) onBackupIndex(ctx *runtime.Context, m *messages.ReadIndexReply
 // the time limits on its way.
 func (a *Archive) extendBackups(ctx *runtime.Context) {
 	for _, b := range slices.Clone(a.backups) {
-		if b.index != 0 && b.polls && b.taken == nil {
+		if b.index != 0 && b.taken == nil {
 			a.endBackup(ctx, b, &messages.PrepareBackupReply{Pending: b.index})
 		}
 	}

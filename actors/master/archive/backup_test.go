@@ -74,6 +74,13 @@ func (r *backupRig) wantCommand(n int, want *messages.SetPin) {
 	assert.EqualExportedValues(r.T, want, r.commands[n].GetSetPin())
 }
 
+// pin commits the first command as pin 10, and asks again as the sender does. Command 1 is the renewal of the pin.
+func (r *backupRig) pin() {
+	r.commit(0, pinMade(10))
+	r.replies = nil
+	r.send(&messages.PrepareBackup{Header: &messages.Header{}, Pending: 10})
+}
+
 func pinMade(index uint64) *messages.CommitOutcome {
 	return &messages.CommitOutcome{Index: index, Result: &messages.CommandResult{Id: index}}
 }
@@ -81,16 +88,16 @@ func pinMade(index uint64) *messages.CommitOutcome {
 func TestBackup_IsAnsweredAfterItsPinCoversASnapshotThatIncludesIt(t *testing.T) {
 	r := newBackupRig(t, &messages.PrepareBackup{})
 	assert.Empty(t, r.wanted, "the pin comes first")
-	r.commit(0, pinMade(10))
+	r.pin()
 	r.snapshot(9)
 	assert.Equal(t, []uint64{10, 10}, r.wanted, "a snapshot from before the pin is of no use")
 	r.snapshot(12)
-	r.wantCommand(1, &messages.SetPin{Id: 10, Snapshot: 12})
-	r.commit(1, &messages.CommitOutcome{Dropped: true})
+	r.wantCommand(2, &messages.SetPin{Id: 10, Snapshot: 12})
+	r.commit(2, &messages.CommitOutcome{Dropped: true})
 	require.Empty(t, r.replies, "the pin is not complete")
 
 	r.World.Run(backupAgain + time.Second)
-	r.commit(2, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10, ModifiedUnixMs: 5000}})
+	r.commit(3, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10, ModifiedUnixMs: 5000}})
 	require.Len(t, r.replies, 1)
 	assert.EqualValues(t, 12, r.replies[0].Index)
 	assert.EqualExportedValues(t, &messages.BackupPin{Id: 10, Snapshot: 12, UntilUnixMs: 5000}, r.replies[0].Pin)
@@ -114,15 +121,15 @@ func TestBackup_ReleasesAPinThatIsMadeAfterItsTimeout(t *testing.T) {
 }
 
 func TestBackup_ThatPollsRenewsItsPin(t *testing.T) {
-	r := newBackupRig(t, &messages.PrepareBackup{Polls: true, Pending: 10})
+	r := newBackupRig(t, &messages.PrepareBackup{Pending: 10})
 	r.wantCommand(0, &messages.SetPin{Id: 10})
 }
 
 func TestBackup_WhosePinHasExpiredPromisesNoSpace(t *testing.T) {
 	r := newBackupRig(t, &messages.PrepareBackup{})
-	r.commit(0, pinMade(10))
+	r.pin()
 	r.snapshot(12)
-	r.commit(1, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Code: string(model.CodeNotFound)}})
+	r.commit(2, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Code: string(model.CodeNotFound)}})
 	require.Len(t, r.replies, 1)
 	assert.Nil(t, r.replies[0].Error)
 	assert.Nil(t, r.replies[0].Pin)
@@ -137,16 +144,16 @@ func TestBackup_FailsIfTheCatalogRefusesItsPin(t *testing.T) {
 
 func TestBackup_ReleasesAPinThatIsCompletedAfterItsTimeout(t *testing.T) {
 	r := newBackupRig(t, &messages.PrepareBackup{})
-	r.commit(0, pinMade(10))
+	r.pin()
 	r.snapshot(12)
 	r.World.Run(backupTimeout + 2*time.Second)
 	require.NotNil(t, r.replies[0].Error)
-	r.commit(1, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10}})
+	r.commit(2, &messages.CommitOutcome{Index: 13, Result: &messages.CommandResult{Id: 10}})
 	require.True(t, r.commands[len(r.commands)-1].GetSetPin().GetRelease(), "a failed backup keeps its pin for a day")
 }
 
-func TestBackup_ThatPollsLearnsItsPinBeforeItsSnapshot(t *testing.T) {
-	r := newBackupRig(t, &messages.PrepareBackup{Polls: true})
+func TestBackup_LearnsItsPinBeforeItsSnapshot(t *testing.T) {
+	r := newBackupRig(t, &messages.PrepareBackup{})
 	r.commit(0, pinMade(10))
 	require.Len(t, r.replies, 1, "a request that is repeated after a failover would make a second pin")
 	assert.EqualValues(t, 10, r.replies[0].Pending)
@@ -154,7 +161,7 @@ func TestBackup_ThatPollsLearnsItsPinBeforeItsSnapshot(t *testing.T) {
 
 func TestBackup_WhoseSnapshotFailsReleasesItsPin(t *testing.T) {
 	r := newBackupRig(t, &messages.PrepareBackup{})
-	r.commit(0, pinMade(10))
+	r.pin()
 	r.send(&messages.SnapshotTaken{Index: 12, Error: messages.FromError(model.Errorf(model.CodeInternal, "", "disk"))})
-	r.wantCommand(1, &messages.SetPin{Id: 10, Release: true})
+	r.wantCommand(2, &messages.SetPin{Id: 10, Release: true})
 }

@@ -14,7 +14,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -40,6 +39,9 @@ type dump struct {
 	walks     int
 	checks    int
 	deleted   []string // copies that workers were told to delete
+
+	// onPins may change the reply of a gateway, and reports whether it is sent.
+	onPins func(*messages.ListPinsReply) bool
 }
 
 func newDump(t *testing.T, extents int) *dump {
@@ -59,13 +61,23 @@ func newDump(t *testing.T, extents int) *dump {
 	}
 	for i := range extents {
 		d.left = append(d.left, &messages.NamedExtent{
-			Tenant: "default", Path: fmt.Sprintf("/%d", i), Version: uint64(100 + i), Position: uint64(i),
+			Tenant: "default", Path: fmt.Sprintf("/%d", i), Version: uint64(100 + i),
 			Extent: &messages.Extent{
 				Volume: 1, Generation: 1, Offset: uint64(i) * 150, RecordBytes: 150, BodyBytes: 100,
 			},
 		})
 	}
 	d.Lookups = d.rows
+	for _, node := range d.Status.WorkerNodes {
+		d.Spawn(node, messages.GatewayPath, func(ctx *runtime.Context, msg any) {
+			if m, ok := msg.(*messages.ListPins); ok {
+				reply := &messages.ListPinsReply{Header: messages.ReplyHeader(m.Header), Node: node}
+				if d.onPins == nil || d.onPins(reply) {
+					ctx.Reply(reply)
+				}
+			}
+		})
+	}
 	d.Spawn("m", messages.CoordinatorPath, d.commits)
 	d.Spawn("m", messages.RepairPath, d.repair)
 	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
@@ -182,8 +194,7 @@ func (d *dump) commits(ctx *runtime.Context, msg any) {
 		if len(m.Commands[0].MovedTo()) > 0 {
 			d.under--
 			for i, n := range d.left {
-				if n.Path == m.Commands[0].GetMoveExtents().GetPath() ||
-					proto.Equal(n.Extent, m.Commands[0].GetMoveRecord().GetFrom()) {
+				if proto.Equal(n.Extent, m.Commands[0].GetMoveRecord().GetFrom()) {
 					d.left = append(d.left[:i:i], d.left[i+1:]...)
 					break
 				}
@@ -214,13 +225,10 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 	}, d.deleted, "their space is freed immediately")
 }
 
-func TestCompactor_SendsNoOrderToANodeThatMayNotKnowIt(t *testing.T) {
-	for version, worker := range map[uint32]string{upgrade.CopyRecord - 1: "m", upgrade.CopyRecord: "w-1"} {
-		d := newDump(t, 1)
-		d.Status.Cluster.ClusterVersion = version
-		d.compact(2 * compactEvery)
-		assert.Equal(t, []string{worker}, d.copiers, "cluster version %d", version)
-	}
+func TestCompactor_OrdersThePrimaryOfTheTargetToCopy(t *testing.T) {
+	d := newDump(t, 1)
+	d.compact(2 * compactEvery)
+	assert.Equal(t, []string{"w-1"}, d.copiers)
 }
 
 func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {
@@ -273,7 +281,7 @@ func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {
 func TestCompactor_MovesMoreBytesInOnePassThanItsWindowHolds(t *testing.T) {
 	d := newDump(t, 3*passBytes/model.MaxExtentBytes)
 	for _, n := range d.left {
-		n.Extent.BodyBytes, n.Indexed = model.MaxExtentBytes, true
+		n.Extent.BodyBytes = model.MaxExtentBytes
 	}
 	d.compact(30 * time.Second)
 	assert.True(t, d.dropped())
@@ -341,14 +349,6 @@ func TestCompactor_DoesNotTryEveryExtentOfAVolumeThatCannotBeRead(t *testing.T) 
 	d.compact(4 * time.Second)
 	assert.Equal(t, 1, d.walks/9, "one walk of nine pages")
 	assert.LessOrEqual(t, len(d.reads), passFailures+passMoves)
-}
-
-func TestCompactor_ReleasesGarbageThatNoWalkCanFind(t *testing.T) {
-	d := newDump(t, 0)
-	d.Status.Volumes[0].LiveBytes = 450
-	d.compact(4 * time.Second)
-	require.NotEmpty(t, d.Logged, "a refused drop is an entry, which releases a piece")
-	assert.NotNil(t, d.Logged[0].GetDropVolume())
 }
 
 func TestCompactor_MovesNothingBeforeThereIsAJob(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -133,8 +132,7 @@ func (c *Compactor) reportUnreadable(ctx *runtime.Context, m *move) {
 	}
 }
 
-// onBegun orders the primary of the granted volume to copy the record. While other nodes may run a program without that
-// order, the worker of this node executes it.
+// onBegun orders the primary of the granted volume to copy the record.
 func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	for _, g := range r.Grants {
 		m := c.moveOf(g.Item, moveBeginning)
@@ -145,20 +143,16 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 			c.end(ctx, m) // there is no room now; the next pass tries again
 			continue
 		}
-		worker := g.Primary
-		if c.cluster.GetClusterVersion() < upgrade.CopyRecord {
-			worker = string(ctx.Runtime().Node())
-		}
-		source := c.sourcesOf(m, worker)[0]
+		source := c.sourcesOf(m, g.Primary)[0]
 		m.target, m.replicas, m.tried = g.Volume, g.Members, append(m.tried, source)
 		c.to(ctx, m, moveCopying)
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(worker), messages.WorkerPath), &messages.CopyRecord{
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(g.Primary), messages.WorkerPath), &messages.CopyRecord{
 			Header: &messages.Header{
 				Request: m.id, EpochGeneration: c.cfg.Generation, EpochTerm: c.cfg.Term,
 				BudgetMs: readLimit.Milliseconds(),
 			},
 			Extent: m.named.Extent, Source: source, Tenant: m.named.Tenant, Path: m.named.Path,
-			Volume: g.Volume, Generation: g.Generation, Primary: g.Primary,
+			Volume: g.Volume, Generation: g.Generation,
 		})
 	}
 }
@@ -195,17 +189,11 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 	cmd := &messages.Command{Kind: &messages.Command_MoveRecord{
 		MoveRecord: &messages.MoveRecord{From: m.named.Extent, To: m.extent},
 	}}
-	if n := m.named; !n.Indexed {
-		cmd.Kind = &messages.Command_MoveExtents{MoveExtents: &messages.MoveExtents{
-			Tenant: n.Tenant, Path: n.Path, Version: n.Version, Upload: n.Upload,
-			Moves: []*messages.ExtentMove{{Position: n.Position, From: n.Extent, To: m.extent}},
-		}}
-	}
 	m.proposal = c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 		if c.pass != nil && !o.Dropped {
 			c.pass.moved++ // a refusal counts too: the file has changed meanwhile
 		}
-		if m.named.Indexed && o.Result.GetId() != 0 { // further references are left
+		if o.Result.GetId() != 0 { // further references are left
 			c.proceed(ctx, m)
 			return
 		}

@@ -6,7 +6,6 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/placement"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -146,8 +145,7 @@ func (c *Compactor) onPage(ctx *runtime.Context, request uint64, m *messages.Fin
 }
 
 // endPass ends the pass and schedules the next. If it found no extents, the remaining live bytes belong to manifests
-// that are being released. Each log entry releases a part of them, so even a refused drop makes progress. From cluster
-// version 5 on, Expire commands do that.
+// that Expire commands are releasing.
 func (c *Compactor) endPass(ctx *runtime.Context) {
 	p := c.pass
 	c.pass = nil
@@ -161,14 +159,8 @@ func (c *Compactor) endPass(ctx *runtime.Context) {
 		c.rest = ctx.Now().Add(min(rest<<min(c.idlePasses, 8), passRestMax))
 		c.idlePasses++
 	}
-	if p.any {
-		return
-	}
-	c.rest = time.Time{}
-	for _, id := range p.volumes {
-		if c.cluster.GetClusterVersion() < upgrade.Pins && c.rows[id] != nil {
-			c.drop(ctx, id)
-		}
+	if !p.any {
+		c.rest = time.Time{}
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -69,7 +68,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 	for i, node := range c.nodes {
 		n := r.nodes[node]
 		switch {
-		case c.workers[i].State == messages.WorkerState_LEFT || c.cluster.GetClusterVersion() < upgrade.Pins:
+		case c.workers[i].State == messages.WorkerState_LEFT:
 			delete(r.nodes, node)
 			continue
 		case n == nil:

@@ -6,8 +6,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tiercel/actors/runtime"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -21,25 +19,21 @@ type readersRig struct {
 
 func newReadersRig(t *testing.T) *readersRig {
 	r := &readersRig{dump: newDump(t, 0), pinned: map[string]bool{}, silent: map[string]bool{}}
-	r.Status.Cluster.ClusterVersion = upgrade.Pins
-	for _, node := range r.Status.WorkerNodes {
-		r.Spawn(node, messages.GatewayPath, func(ctx *runtime.Context, msg any) {
-			m, ok := msg.(*messages.ListPins)
-			if !ok || r.silent[node] {
-				return
-			}
-			reply := &messages.ListPinsReply{Header: messages.ReplyHeader(m.Header), Node: node}
-			if r.first == 0 {
-				r.first = m.Header.Request
-			}
-			if r.stale && node == "w-1" {
-				reply.Header.Request = r.first
-			}
-			if r.pinned[node] {
-				reply.Pins = []*messages.ReaderPin{{Kind: messages.PinKind_PIN_DOWNLOAD, Volumes: []uint64{1}}}
-			}
-			ctx.Reply(reply)
-		})
+	r.onPins = func(reply *messages.ListPinsReply) bool {
+		node := reply.Node
+		if r.silent[node] {
+			return false
+		}
+		if r.first == 0 {
+			r.first = reply.Header.Request
+		}
+		if r.stale && node == "w-1" {
+			reply.Header.Request = r.first
+		}
+		if r.pinned[node] {
+			reply.Pins = []*messages.ReaderPin{{Kind: messages.PinKind_PIN_DOWNLOAD, Volumes: []uint64{1}}}
+		}
+		return true
 	}
 	return r
 }

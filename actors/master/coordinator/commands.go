@@ -44,7 +44,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	}
 	out := &messages.Propose{Header: &messages.Header{}, Commands: make([]*messages.Command, 0, len(m.Commands))}
 	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
-	running := c.runningMs(now)
+	running := c.expiry.runningMs(now)
 	for _, cmd := range m.Commands {
 		own, refusal := c.admit(ctx, cmd)
 		if refusal != nil {
@@ -116,7 +116,7 @@ func (c *Coordinator) Propose(
 	c.next++
 	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
 	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
-	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.runningMs(ctx.Now())
+	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.Propose{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/placement"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/roster"
+	"tiercel/cluster/upgrade"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
 )
@@ -23,6 +24,8 @@ type Config struct {
 	Superseded       []uint64 // Raft ids that take-over left behind
 	Worker           *messages.WorkerRow
 	Election         *messages.Election // by which this node became master
+	// Added is what the log must not hold before its cluster version.
+	Added upgrade.Additions
 	// Bootstrap is logged once, by the first master of a cluster.
 	Bootstrap      *messages.Bootstrap
 	VolumesOpen    int           // usable volumes per tier

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -15,7 +14,6 @@ type expiry struct {
 	dueMs   uint64    // on that clock, when the next Expire is due; 0: none is
 	applied uint64    // index of the last Expire; older rows say nothing of the next
 	rest    time.Time // no Expire is proposed before it
-	counted time.Time // before cluster version 5: the time up to here was logged
 	timer   bool      // an expiryDue is on its way
 }
 
@@ -39,28 +37,14 @@ func (x *expiry) runningMs(now time.Time) uint64 {
 // paceExpiry takes the clock and the time of the next Expire from the catalog's status.
 func (c *Coordinator) paceExpiry(ctx *runtime.Context, status *messages.ClusterStatusReply) {
 	x, now, logged := &c.expiry, ctx.Now(), status.Expiry.GetRunningMs()
-	// Before version 5, only Expire advances the clock, and it stands still while nothing can expire.
-	steps := status.Cluster.GetClusterVersion() < upgrade.Pins
-	// The time that no Expire has logged at the upgrade is dropped: the age of a file from before includes it already.
-	if x.zero.IsZero() || logged > x.runningMs(now) || !x.counted.IsZero() && !steps {
+	if x.zero.IsZero() || logged > x.runningMs(now) {
 		x.zero = now.Add(-time.Duration(logged) * time.Millisecond)
-	}
-	if steps {
-		if x.counted.IsZero() || status.ExpireAfterMs == 0 {
-			x.counted = now
-		}
-		x.zero = x.counted.Add(-time.Duration(logged) * time.Millisecond)
-	} else {
-		x.counted = time.Time{}
 	}
 	if status.Applied < x.applied {
 		return
 	}
 	// Every command advances the logged time. It must not postpone an Expire, or a busy cluster would never log one.
-	switch due := logged + status.ExpireAfterMs; {
-	case status.ExpireAfterMs == 0:
-		x.dueMs = 0
-	case x.dueMs == 0 || due < x.dueMs:
+	if due := logged + status.ExpireAfterMs; x.dueMs == 0 || due < x.dueMs {
 		x.dueMs = due
 	}
 	c.onExpiryDue(ctx, false)
@@ -81,12 +65,8 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
 		}
 		return
 	}
-	expire := &messages.Expire{}
-	if !x.counted.IsZero() {
-		expire.ElapsedMs, x.counted = uint64(now.Sub(x.counted).Milliseconds()), now
-	}
 	x.rest = now.Add(expiryTimeout)
-	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: expire}},
+	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			x.applied, x.rest = max(x.applied, o.Index), ctx.Now().Add(expiryPause)
 			if o.Result.GetId() == 0 {
@@ -94,12 +74,4 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
 			}
 			c.onExpiryDue(ctx, false)
 		})
-}
-
-// runningMs returns the time of the expiry clock for a command, or 0 if the cluster's commands carry none.
-func (c *Coordinator) runningMs(now time.Time) uint64 {
-	if c.Cluster.GetClusterVersion() < upgrade.Pins {
-		return 0
-	}
-	return c.expiry.runningMs(now)
 }

@@ -9,35 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
-
-func TestExpiry_LogsTimeOnceAndOnlyWhileTheCatalogWantsIt(t *testing.T) {
-	r := newRig(t, 1)
-	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, 3
-	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
-	loggedMs := func(d time.Duration) (sum uint64) {
-		r.Logged = nil
-		r.World.Run(d)
-		for _, cmd := range r.Logged {
-			sum += cmd.GetExpire().GetElapsedMs()
-		}
-		return sum
-	}
-	for round := range 2 {
-		r.Status.ExpireAfterMs = 1000
-		assert.InDelta(t, 8500, loggedMs(10*time.Second), 1500, "round %d: the expiry clock is wrong", round)
-		r.Status.ExpireAfterMs = 0
-		r.World.Run(2 * r.cfg.ReconcileTick)
-		assert.Zero(t, loggedMs(5*time.Second))
-	}
-}
 
 func TestExpiry_ANewMasterContinuesTheClockAndDoesNotFloodASlowLog(t *testing.T) {
 	const loggedMs = 3_600_000
 	r := newRig(t, 1)
-	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, upgrade.Pins
+	r.Status.Cluster.Term = r.cfg.Term
 	r.Status.Expiry, r.Status.ExpireAfterMs = &messages.ExpiryRow{RunningMs: loggedMs}, 2000
 	r.cfg.ReconcileTick = expiryTimeout / 10
 	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
@@ -55,7 +33,7 @@ func TestExpiry_ANewMasterContinuesTheClockAndDoesNotFloodASlowLog(t *testing.T)
 
 func TestExpiry_IsNotPostponedByOtherCommands(t *testing.T) {
 	r := newRig(t, 1)
-	r.Status.Cluster.Term, r.Status.Cluster.ClusterVersion = r.cfg.Term, upgrade.Pins
+	r.Status.Cluster.Term = r.cfg.Term
 	r.Status.ExpireAfterMs = 3000
 	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	for ms := uint64(0); ms < 5000; ms += 100 {

@@ -6,14 +6,14 @@ import (
 	"tiercel/messages"
 )
 
-// fit adapts a command to the cluster version (upgrade.Fit), or returns why it is refused. While the log is empty, it
-// uses the version in Bootstrap.
+// fit adapts a command to the cluster version, or returns why it is refused. While the log is empty, it uses the
+// version in Bootstrap.
 func (c *Coordinator) fit(cmd *messages.Command) (*messages.Command, *messages.CommitOutcome) {
 	version := max(c.Cluster.GetClusterVersion(), c.raised)
 	if c.Cluster == nil {
 		version = c.cfg.Bootstrap.GetClusterVersion()
 	}
-	fitting, err := upgrade.Fit(cmd, version)
+	fitting, err := c.cfg.Added.Fit(cmd, version)
 	if err != nil {
 		e := messages.FromError(err)
 		return nil, &messages.CommitOutcome{Result: &messages.CommandResult{Code: e.Code, Message: e.Message}}

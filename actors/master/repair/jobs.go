@@ -10,7 +10,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/replication"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -76,15 +75,14 @@ func (r *Repair) scrubTargets() (out []*messages.ScrubTarget) {
 	return out
 }
 
-// onJobCrashed marks a job as failed. An older cluster has no such state: there the job stays active, and the
-// supervisor gives it a new actor after retryFailedAfter.
+// onJobCrashed marks a job as failed.
 func (r *Repair) onJobCrashed(ctx *runtime.Context, m *messages.JobCrashed) {
 	if remote(ctx) {
 		return
 	}
 	// Its steps must not hold the slots for copies that other jobs need.
 	maps.DeleteFunc(r.copies, func(_ replication.Copy, a *assignment) bool { return a.JobID == m.Job })
-	if j := r.job(m.Job); j.Active() && r.cluster().ClusterVersion >= upgrade.FailedJobs {
+	if j := r.job(m.Job); j.Active() {
 		r.endJob(ctx, j, messages.JobState_FAILED, m.Reason)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
@@ -35,7 +34,7 @@ func (r *Repair) adoptRecovered(
 ) bool {
 	cluster, m := r.cluster(), row.MemberOn(node)
 	switch {
-	case cluster.ClusterVersion < upgrade.Scan || report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
+	case report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
 		return false
 	case !r.predatesRecovery(report):
 		if row != nil || unknown || report.ReplicaGen == 0 || !catalog.MayBeData(cluster, report.Volume) {

@@ -8,14 +8,12 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
 // repairing returns a rig in which job 5 has ordered w-1 to replace a damaged copy.
-func repairing(t *testing.T, clusterVersion uint32) *repairRig {
+func repairing(t *testing.T) *repairRig {
 	y := newRepairRig(t, 3)
-	y.Status.Cluster.ClusterVersion = clusterVersion
 	row := y.sealed(1, "w-1", "w-2", "w-3")
 	row.Members[0].Verified, row.Members[0].Damaged = false, true
 	y.Status.Jobs = []*messages.JobRow{
@@ -44,13 +42,13 @@ func (y *repairRig) loggedFailure() bool {
 }
 
 func TestSupervisor_ARestartedJobRepeatsItsOrdersAfterTheNextPlan(t *testing.T) {
-	y := repairing(t, upgrade.Newest)
+	y := repairing(t)
 	assert.Equal(t, 1, y.crash(1, 2*time.Second))
 	assert.False(t, y.loggedFailure())
 }
 
 func TestSupervisor_AFailedRepairIsReplacedAfterAPause(t *testing.T) {
-	y := repairing(t, upgrade.FailedJobs)
+	y := repairing(t)
 	assert.Zero(t, y.crash(runtime.DefaultRestarts+1, 10*time.Second))
 	assert.True(t, y.loggedFailure())
 	y.Status.Jobs[0].State, y.Status.Jobs[0].EndedUnixMs = messages.JobState_FAILED, y.World.Now().UnixMilli()
@@ -63,9 +61,8 @@ func TestSupervisor_AFailedRepairIsReplacedAfterAPause(t *testing.T) {
 	assert.True(t, y.World.RunUntil(created, 10*time.Second))
 }
 
-func TestSupervisor_InAnOlderClusterACrashedJobGetsANewActorAfterAPause(t *testing.T) {
-	y := repairing(t, upgrade.FailedJobs-1)
+func TestSupervisor_ACrashedJobWhoseFailureIsNotAppliedGetsANewActorAfterAPause(t *testing.T) {
+	y := repairing(t)
 	assert.Zero(t, y.crash(runtime.DefaultRestarts+1, retryFailedAfter))
 	assert.NotZero(t, y.crash(0, 10*time.Second))
-	assert.False(t, y.loggedFailure())
 }

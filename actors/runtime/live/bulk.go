@@ -176,9 +176,12 @@ func (l *bulkLane) connected(ctx context.Context) error {
 	defer cancel()
 	watchdog := time.AfterFunc(connectTimeout, cancel)
 	defer watchdog.Stop()
-	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true}, bulkMethod,
+	stream, err := conn.NewStream(withFormat(ctx), &grpc.StreamDesc{ClientStreams: true}, bulkMethod,
 		grpc.ForceCodecV2(newBulkCodec()))
 	if err != nil {
+		return err
+	}
+	if err := checkServerFormat(stream, l.address); err != nil {
 		return err
 	}
 	l.up.Store(true)

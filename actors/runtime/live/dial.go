@@ -55,7 +55,7 @@ func (n *Node) dial(
 	if n.silent.Load() {
 		cancel()
 	}
-	s.stream, s.broken = streamer(ctx, desc, cc, method, opts...)
+	s.stream, s.broken = streamer(withFormat(ctx), desc, cc, method, opts...)
 	return s, nil
 }
 
@@ -102,6 +102,9 @@ func (s *outStream) RecvMsg(m any) error {
 
 // greet waits for the peer's first message. If none arrives, it gives protoactor a fake ConnectResponse.
 func (s *outStream) greet(m any) {
+	if s.broken == nil {
+		s.broken = checkServerFormat(s.stream, s.link.address)
+	}
 	if s.broken == nil {
 		s.broken = s.stream.RecvMsg(m)
 	}

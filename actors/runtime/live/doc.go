@@ -11,6 +11,7 @@
 //     lost; losses at this end are counted.
 //   - Sending never blocks and never waits in an unbounded queue: a peer that
 //     does not keep up, or cannot be reached, loses messages.
+//   - No message passes between nodes of different formats (format.go).
 //   - Outside loopback the network is mutual TLS, unless Config says otherwise.
 //
 // Read first: config.go, node.go, edge.go.

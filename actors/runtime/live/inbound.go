@@ -78,11 +78,7 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 		grpc.UnknownServiceHandler(n.carry),
 		grpc.InitialWindowSize(bulkWindowBytes),
 		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
-		grpc.StreamInterceptor(
-			func(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-				<-n.started // a peer's watch would be answered through n.remote
-				return handler(srv, &inStream{stream, n})
-			}),
+		grpc.StreamInterceptor(n.accept),
 	}
 	secret := insecure.NewCredentials()
 	if n.config.TLS != nil {

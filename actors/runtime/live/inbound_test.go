@@ -10,6 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	"net"
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +27,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -35,7 +37,7 @@ func hostile(t *testing.T, n *live.Node) (remote.Remoting_ReceiveClient, *grpc.C
 	conn, err := grpc.NewClient(n.Address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, conn.Close()) })
-	stream, err := remote.NewRemotingClient(conn).Receive(t.Context())
+	stream, err := remote.NewRemotingClient(conn).Receive(ofFormat(t, strconv.Itoa(model.Format)))
 	require.NoError(t, err)
 	return stream, conn
 }

@@ -26,9 +26,9 @@ type link struct {
 	up          atomic.Bool
 	back        chan struct{} // signals that the peer is back, which ends a back-off
 
-	mu          sync.Mutex
-	failures    int    // in a row
-	tlsMismatch string // last TLS mismatch logged since the link was up
+	mu       sync.Mutex
+	failures int    // in a row
+	mismatch string // last mismatch of TLS or format logged since the link was up
 	// unreached counts consecutive failures to connect while messages from the peer were arriving.
 	unreached int
 	cancel    context.CancelFunc
@@ -109,7 +109,7 @@ func (l *link) sever() {
 
 func (n *Node) linkUp(l *link) {
 	l.mu.Lock()
-	l.failures, l.tlsMismatch, l.unreached = 0, "", 0
+	l.failures, l.mismatch, l.unreached = 0, "", 0
 	l.mu.Unlock()
 	l.retryAt.Store(0)
 	l.up.Store(true)
@@ -132,7 +132,7 @@ func (n *Node) linkLost(l *link, cause error) time.Duration {
 	if first && !n.silent.Load() {
 		n.log.Warn("peer link lost", slog.String("address", l.address), slog.Any("error", cause))
 	}
-	n.logTLSMismatch(l, cause)
+	n.logMismatch(l, cause)
 	n.endWatches(l.address)
 	return backoff
 }

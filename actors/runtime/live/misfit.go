@@ -44,15 +44,18 @@ func (n *Node) tlsMismatch(address string, cause error) error {
 	return nil
 }
 
-// logTLSMismatch logs a TLS mismatch, once until the link is up again.
-func (n *Node) logTLSMismatch(l *link, cause error) {
+// logMismatch logs a mismatch of TLS settings or formats, once until the link is up again.
+func (n *Node) logMismatch(l *link, cause error) {
 	why := n.tlsMismatch(l.address, cause)
+	if model.ReasonOf(cause) == model.ReasonFormat {
+		why = cause
+	}
 	if why == nil || n.silent.Load() {
 		return
 	}
 	l.mu.Lock()
-	reported := l.tlsMismatch
-	l.tlsMismatch = why.Error()
+	reported := l.mismatch
+	l.mismatch = why.Error()
 	l.mu.Unlock()
 	if reported != why.Error() {
 		n.log.Error("cannot communicate with a peer",

@@ -44,7 +44,7 @@ func newProcess(n *Node) *process {
 	}
 	p.system = newSystem(n.address, n.incarnation, p.resolve)
 	runtime.TakeOver(p.system, &p.counters, nil)
-	p.root, p.Directory = runtime.NewRoot(p), runtime.NewDirectory(n.identity, p.system, &p.tree)
+	p.root, p.Directory = runtime.NewRoot(p), runtime.NewDirectory(n.identity, p.system)
 	return p
 }
 

@@ -196,7 +196,7 @@ class Moving(Case):
     def test_a_directory_moves_file_by_file_if_the_cluster_cannot_rename_it(self) -> None:
         self.write("0/a", "0/b/c", "0/e/.s3-directory")
         move = self.c.move
-        errors = [tiercel.InvalidArgument(""), tiercel.TooLarge(""), tiercel.Conflict("this needs cluster version 8")]
+        errors = [tiercel.InvalidArgument(""), tiercel.TooLarge("")]
         for i, error in enumerate(errors):
 
             def files_only(source: str, target: str, **options: bool) -> None:
@@ -206,7 +206,7 @@ class Moving(Case):
 
             with mock.patch.object(self.c, "move", files_only):
                 self.fs.mv(f"{self.d}/{i}", f"{self.d}/{i + 1}", recursive=True)
-        self.assertEqual(list(self.stored()), ["3/a", "3/b/c", "3/e/.s3-directory"])
+        self.assertEqual(list(self.stored()), ["2/a", "2/b/c", "2/e/.s3-directory"])
 
     def test_a_name_with_wildcards_means_that_file(self) -> None:
         self.write("a[1]", "a1")

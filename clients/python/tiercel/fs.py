@@ -23,7 +23,7 @@ from ._fs_release import Pins
 from ._fs_tree import MARKER, Tree
 from .aio import AsyncFile
 from .client import Client
-from .errors import Conflict, InvalidArgument, NotFound, PermissionDenied, TooLarge
+from .errors import InvalidArgument, NotFound, PermissionDenied, TooLarge
 
 THREADS = 8  # files that one call transfers at a time, unless the option batch_size is set
 PIECE = 1 << 20
@@ -210,11 +210,7 @@ class TiercelFileSystem(Tree, metaclass=_Instances):
             raise InvalidArgument(f"{source} cannot be moved into itself")
         try:
             self.client.move(source, target, overwrite=True)
-        except (InvalidArgument, TooLarge):  # an older server, a move into a parent, or too many files
-            return False
-        except Conflict as e:
-            if "cluster version" not in e.message:
-                raise
+        except (InvalidArgument, TooLarge):  # a move into a parent, or too many files
             return False
         return True
 

@@ -32,7 +32,7 @@ type rule struct {
 	MaxAgeSeconds *int32
 }
 
-// Parse reads a new or a stored configuration. It must accept every text that a released program has stored.
+// Parse reads a new or a stored configuration. Rejecting a text that it has accepted is a change of the format.
 func Parse(text []byte) (*Config, error) {
 	var d document
 	if len(text) > maxBytes || xml.Unmarshal(text, &d) != nil || len(d.Rules) == 0 {

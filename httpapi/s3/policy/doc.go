@@ -1,6 +1,6 @@
 // Package policy parses, checks and evaluates bucket policies. docs/operations/s3-access.md lists the supported parts.
 //
-// Parse reads new and stored policies, so it must accept every policy that a released program has stored. A stricter
+// Parse reads new and stored policies, so rejecting one that it has accepted is a change of the format. A stricter
 // rule belongs in Check, which sees only new policies.
 //
 // The work of a decision is limited. A comparison that would exceed the limit has an unknown result, and a statement

@@ -67,7 +67,7 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 	clear(k.finished)
 	k.round = &round{number: k.number, since: ctx.Now()}
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath),
-		messages.StatusLookup(k.number, &messages.ClusterStatus{OpenVolumesOnly: true}))
+		messages.StatusLookup(k.number, &messages.ClusterStatus{}))
 }
 
 func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {

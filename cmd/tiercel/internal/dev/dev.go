@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"os/exec"
@@ -17,6 +18,8 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/store/datadir"
+	"tiercel/store/vfs"
 )
 
 // MaxNodes of a local cluster.
@@ -45,6 +48,9 @@ var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 // Run starts the cluster, prints how to use it, and stops it when ctx ends. If a node exits, Run reports it and the
 // others continue.
 func Run(ctx context.Context, opt Options) error {
+	if err := checkFormat(opt.Dir, "node-*"); err != nil {
+		return err
+	}
 	c := &cluster{opt: opt, mu: new(sync.Mutex)}
 	defer c.stop()
 	if err := c.up(ctx); err != nil || ctx.Err() != nil {
@@ -53,6 +59,21 @@ func Run(ctx context.Context, opt Options) error {
 	c.explain()
 	c.serve(ctx)
 	<-ctx.Done()
+	return nil
+}
+
+// checkFormat returns an error if a directory that matches the pattern nodes has another format.
+func checkFormat(dir, nodes string) error {
+	versions, _ := fs.Glob(os.DirFS(dir), nodes+"/VERSION") // the pattern is valid
+	for _, name := range versions {
+		node, err := vfs.NewDirFS(filepath.Join(dir, filepath.Dir(name)))
+		if err == nil {
+			_, err = datadir.IsNew(node)
+		}
+		if model.ReasonOf(err) == model.ReasonFormat {
+			return err
+		}
+	}
 	return nil
 }
 

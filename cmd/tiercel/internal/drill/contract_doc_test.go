@@ -15,6 +15,8 @@ import (
 	validator "github.com/pb33f/libopenapi-validator"
 	"github.com/pb33f/libopenapi-validator/config"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/messages"
 )
 
 // document is what the walk needs of an OpenAPI document; the rest of it is the
@@ -168,6 +170,9 @@ func (o *operation) body(everything bool, live *strings.Replacer) (body []byte, 
 		case nil:
 			continue
 		case string:
+			if strings.HasPrefix(messages.LinkContentType, contentType) {
+				contentType = messages.LinkContentType
+			}
 			if strings.Contains(contentType, "*") {
 				contentType = "application/octet-stream"
 			}

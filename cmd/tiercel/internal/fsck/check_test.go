@@ -283,7 +283,7 @@ func TestCheck_AnInterruptionIsNotCalledClean(t *testing.T) {
 }
 
 func TestCheck_ALostLogOfAMemberIsAProblemWithWhatToDo(t *testing.T) {
-	for _, begun := range []bool{false, true} { // a start of an older version has begun an empty one
+	for _, begun := range []bool{false, true} { // an empty log is in its place
 		r := filled(t)
 		require.NoError(t, r.dir.UpdateNode(func(n *datadir.NodeFile) { n.HeldLog = true }))
 		r.stop(true)

@@ -131,6 +131,9 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 		return nil, e.broken(ctx, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
+	if err := messages.CheckLinkFormat("the cluster at "+e.url, resp.Header.Get("Content-Type")); err != nil {
+		return nil, err
+	}
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != messages.LinkContentType ||
 		resp.ContentLength < 0 || resp.ContentLength > messages.MaxLinkBytes {
 		return nil, e.refusal(resp)

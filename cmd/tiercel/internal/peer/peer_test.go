@@ -170,3 +170,14 @@ func TestCall_KeepsTheErrorsOfTheClusterAndMakesAllOthersUnavailable(t *testing.
 		assert.Equal(t, model.CodeUnavailable, model.CodeOf(err), name)
 	}
 }
+
+func TestCall_RejectsAnAnswerOfAnotherFormat(t *testing.T) {
+	d, err := open(t, "")
+	require.NoError(t, err)
+	for _, format := range []string{"", fmt.Sprint("; format=", model.Format+1)} {
+		_, err := caller(t, d, "", node(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/vnd.tiercel.link"+format)
+		}))()
+		assert.Equal(t, model.ReasonFormat, model.ReasonOf(err), format)
+	}
+}

@@ -114,9 +114,6 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 		return stored, nil
 	}
 	files, err := p.c.StatMany(ctx, paths)
-	if model.CodeOf(err) == model.CodeNotFound { // an older server has no such request
-		err = nil
-	}
 	for i := range files {
 		stored[files[i].Path] = &files[i]
 	}
@@ -163,7 +160,7 @@ func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
 	}, true
 }
 
-// batch stores files with one request, or one by one if an older server refuses the request as a whole.
+// batch stores files with one request.
 func (p *putter) batch(ctx context.Context, items []local, files []tiercel.BatchFile) {
 	refused, err := p.c.PutBatch(ctx, files, p.o.Tier)
 	reasons := map[string]error{}
@@ -172,8 +169,6 @@ func (p *putter) batch(ctx context.Context, items []local, files []tiercel.Batch
 	}
 	for _, item := range items {
 		switch {
-		case model.CodeOf(err) == model.CodeInvalidArgument:
-			p.file(ctx, item)
 		case reasons[item.target] != nil:
 			p.tally.fail(item.name, reasons[item.target])
 		case err != nil:

@@ -3,7 +3,6 @@ package transfer
 import (
 	"fmt"
 	"io/fs"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,19 +53,6 @@ func TestPut_FindsClashesAmongManyFilesWithFewRequests(t *testing.T) {
 	sum := put(t, s, "/d", write(t, files))
 	assert.Equal(t, []int64{200, 100}, []int64{sum.Files, sum.FailedFiles})
 	assert.Less(t, s.Count("GET"), 2*listAfterChecks)
-}
-
-func TestPut_WorksWithAnOlderServer(t *testing.T) {
-	s := clienttest.New(t) // it has no uploads in parts
-	s.Store("/d/a", "old")
-	s.Fault = func(r *http.Request) clienttest.Fault {
-		return map[string]clienttest.Fault{
-			"batch": {Status: 400, Code: "invalid_argument"}, "stat": {Status: 404, Code: "not_found"},
-		}[filepath.Base(r.URL.Path)]
-	}
-	sum := put(t, s, "/d", write(t, map[string]string{"a": "1", "b": "2", "c": strings.Repeat("3", resumableFile+1)}))
-	assert.True(t, sum.OK(), "%+v", sum.Failed)
-	assert.Equal(t, 3, s.Count("PUT"))
 }
 
 func TestGet_RestoresModesAndTimes(t *testing.T) {

@@ -197,11 +197,11 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 	return receipt, err
 }
 
-// needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: an older server has no such
-// uploads, parts need quota in addition to the file that they replace, and an upload has less room for metadata.
+// needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: parts need quota in
+// addition to the file that they replace, and an upload has less room for metadata.
 func needsOnePut(err error) bool {
 	code := model.CodeOf(err)
-	return code == model.CodeNotFound || code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument
+	return code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument
 }
 
 var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, " +

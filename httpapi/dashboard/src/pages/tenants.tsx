@@ -29,8 +29,7 @@ const setQuota = (quota?: Schema<"Quota">): Question => ({
     const body = {
       tenant: quota?.tenant ?? values("tenant"),
       limit_bytes: parseBytes(values("limit")) ?? null,
-      // Sent only if it changes: a cluster that is being upgraded rejects it.
-      ...(files !== (quota?.limit_files ?? null) && { limit_files: files }),
+      limit_files: files,
     };
     const { tenant, limit_bytes: limit } = await call("post", "/quotas", { body });
     return `The tenant ${tenant} ${limit === null ? "has no limit on bytes" : `may store ${bytes(limit)}`}.`;

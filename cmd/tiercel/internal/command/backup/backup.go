@@ -47,7 +47,7 @@ directory. Only 'tiercel recover' also finds later changes, by reading the commi
 			"bytes": made.Bytes, "id": nil, "restorable_until": nil,
 		}
 		pin := "Its content is not pinned, so compaction can make files in it unrestorable at any time.\n" +
-			"A pin needs cluster version 5, backup.keep_seconds above 0, and fewer than 256 pinned backups."
+			"A pin needs backup.keep_seconds above 0 and fewer than 256 pinned backups."
 		if made.ID != 0 {
 			result["id"], result["restorable_until"] = made.ID, made.RestorableUntil
 			pin = fmt.Sprintf("It stays restorable until %s; 'tiercel backup release %d' frees its space earlier.",

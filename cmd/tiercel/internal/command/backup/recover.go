@@ -53,8 +53,6 @@ met the recovered cluster, add --discard-log to confirm that the log must not be
 
 Nothing is deleted: old logs go to quarantine/recovered-<generation>-<raft id>/.`
 
-const raiseVersionHelp = "raise the cluster version despite upgrade.hold; no node can go back to the older program"
-
 func recoverCommand() *cli.Command {
 	var (
 		opt             = recovery.Options{Random: rand.Reader}
@@ -108,7 +106,6 @@ func recoverCommand() *cli.Command {
 	flags.BoolVar(&opt.DiscardLog, "discard-log", false,
 		"quarantine a log even if it is intact, is for a newer program, or this user may not read it")
 	flags.BoolVar(&opt.Apply, "yes", false, "confirm that every node of the cluster is stopped, and recover")
-	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	return cmd
 }
 

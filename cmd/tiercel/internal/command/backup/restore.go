@@ -67,7 +67,6 @@ afterwards.`,
 	addConfigFlag(cmd)
 	flags.Uint64Var(&opt.Generation, "generation", 0,
 		"`N`, if workers have seen a higher generation than the backup's next")
-	flags.BoolVar(&opt.RaiseVersion, "raise-version", false, raiseVersionHelp)
 	return cmd
 }
 

@@ -137,13 +137,11 @@ func removeQuotaCommand() *cli.Command {
 		if err := checkTenantArgument(c.Args[0]); err != nil {
 			return err
 		}
-		var q api.Quota
+		change := api.QuotaChange{Tenant: c.Args[0], LimitFiles: new(*int64)}
 		if !onlyFiles {
-			q, err = c.Conn.SetQuota(c.KeepRaw(), c.Args[0], nil)
+			change.LimitBytes = new(*int64)
 		}
-		if onlyFiles || q.LimitFiles != nil { // an older cluster has no such limit, and would reject the request
-			q, err = c.Conn.ChangeQuota(c.KeepRaw(), api.QuotaChange{Tenant: c.Args[0], LimitFiles: new(*int64)})
-		}
+		q, err := c.Conn.ChangeQuota(c.KeepRaw(), change)
 		return printQuota(c, q, err)
 	})
 	cmd.Flags().BoolVar(&onlyFiles, "files", false, "remove only the limit on the number of files")

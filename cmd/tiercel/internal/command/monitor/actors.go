@@ -54,7 +54,7 @@ func printActors(out io.Writer, list api.Actors) error {
 	})
 	printTree(list.Actors, "", "")
 	for _, node := range list.Unreachable {
-		fmt.Fprintf(w, "%s does not respond, or runs an older version\n", node)
+		fmt.Fprintf(w, "%s does not respond\n", node)
 	}
 	return w.Flush()
 }

@@ -28,6 +28,6 @@ a                    0         0
 │   └── rebalance/7  2         3
 └── worker           0         0
 b                    0         0
-c does not respond, or runs an older version
+c does not respond
 `, out.String())
 }

@@ -54,8 +54,6 @@ func (v *eventsRun) run(c *cli.Call) (err error) {
 		return v.c.PrintJSON(list)
 	case list.Unchecked:
 		v.c.Note("this node has no master, so newer events may be missing; 'tiercel status' says why")
-	case list.NewestID == 0:
-		v.c.Note("there are no events yet: they are recorded once all nodes are upgraded")
 	}
 	for _, e := range list.Events {
 		if err := v.print(e); err != nil {

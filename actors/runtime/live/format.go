@@ -1,0 +1,54 @@
+package live
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"tiercel/cluster/model"
+)
+
+// formatHeader carries model.Format in both directions of every stream. Each end checks the other's before any
+// message of an actor passes.
+const formatHeader = "tiercel-format"
+
+func ownFormat() metadata.MD { return metadata.Pairs(formatHeader, strconv.Itoa(model.Format)) }
+
+// withFormat returns the context for a stream to a peer.
+func withFormat(ctx context.Context) context.Context {
+	return metadata.NewOutgoingContext(ctx, ownFormat())
+}
+
+func checkFormat(who string, header metadata.MD) error {
+	return model.CheckFormat("connect to a peer", who, strings.Join(header[formatHeader], ","))
+}
+
+// checkServerFormat waits for the peer's header, and returns an error if the peer has another format.
+func checkServerFormat(stream grpc.ClientStream, address string) error {
+	header, err := stream.Header()
+	if header == nil { // the stream has ended, and its next call returns the cause
+		return err
+	}
+	return checkFormat("the node at "+address, header)
+}
+
+// accept implements grpc.StreamServerInterceptor. It rejects a peer of another format, and screens all other streams.
+func (n *Node) accept(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+	if err := stream.SendHeader(ownFormat()); err != nil {
+		return err
+	}
+	header, _ := metadata.FromIncomingContext(stream.Context())
+	if err := checkFormat("the connecting node", header); err != nil {
+		from, _ := peer.FromContext(stream.Context())
+		n.countDrop(&n.counters.RefusedFrames, from.Addr.String(), err.Error())
+		return status.Error(codes.FailedPrecondition, err.Error())
+	}
+	<-n.started // a peer's watch would be answered through n.remote
+	return handler(srv, &inStream{stream, n})
+}

@@ -1,0 +1,36 @@
+package live_test
+
+import (
+	"context"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"tiercel/actors/runtime/live"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// ofFormat returns the context for a stream of a node with this format. "" sends none.
+func ofFormat(t *testing.T, format string) context.Context {
+	if format == "" {
+		return t.Context()
+	}
+	return metadata.AppendToOutgoingContext(t.Context(), "tiercel-format", format)
+}
+
+func TestFormat_AStreamOfAnotherOneIsRejected(t *testing.T) {
+	_, conn := hostile(t, start(t, live.Config{Node: "n-a", RPC: "127.0.0.1:0"}))
+	for _, format := range []string{"", strconv.Itoa(model.Format - 1), strconv.Itoa(model.Format + 1)} {
+		for _, method := range []string{"/remote.Remoting/Receive", "/tiercel.v1.Bulk/Carry"} {
+			stream, err := conn.NewStream(ofFormat(t, format), &grpc.StreamDesc{ClientStreams: true}, method)
+			require.NoError(t, err)
+			require.NoError(t, stream.CloseSend())
+			assert.ErrorContains(t, stream.RecvMsg(&messages.BulkFrame{}), "upgrade.md", "%s %q", method, format)
+		}
+	}
+}
