@@ -23,20 +23,23 @@ type memIndex struct {
 	inBatch bool
 	outside int
 	visited int // rows shown by Ascend
+
+	undo map[string]storedValue // the keys that the command in rig.do has written, as they were before
 }
 
 func newMemIndex() *memIndex { return &memIndex{rows: map[string]string{}} }
 
 func (m *memIndex) Get(key string) (string, bool) { v, ok := m.rows[key]; return v, ok }
 
-func (m *memIndex) wrote() {
+func (m *memIndex) wrote(key string) {
+	m.remember(key)
 	if !m.inBatch {
 		m.outside++
 	}
 }
 
 func (m *memIndex) Set(key, value string) (string, bool) {
-	m.wrote()
+	m.wrote(key)
 	old, ok := m.rows[key]
 	if !ok {
 		at, _ := slices.BinarySearch(m.keys, key)
@@ -47,7 +50,7 @@ func (m *memIndex) Set(key, value string) (string, bool) {
 }
 
 func (m *memIndex) Delete(key string) (string, bool) {
-	m.wrote()
+	m.wrote(key)
 	old, ok := m.rows[key]
 	if ok {
 		at, _ := slices.BinarySearch(m.keys, key)
@@ -113,13 +116,10 @@ func emptyRig(t *testing.T) *rig {
 	return &rig{t: t, ix: ix, c: catalog.New(ix), ends: map[uint64]uint64{}}
 }
 
-// do applies a command at the next index and checks the whole state behind it.
+// do applies a command at the next index, and checks its frame and the whole state behind it.
 func (r *rig) do(cmd *messages.Command) *messages.CommandResult {
 	r.t.Helper()
-	r.index++
-	res, err := r.c.Apply(r.index, cmd)
-	require.NoError(r.t, err)
-	require.NotNil(r.t, res)
+	res := r.applyInFrame(cmd).res
 	require.Empty(r.t, r.c.Verify())
 	require.Zero(r.t, r.ix.outside, "writes outside of a batch")
 	if res.Code != "" {

@@ -18,6 +18,9 @@
 //   - A manifest belongs to one upload, to one garbage row, or to as many files as its share row counts.
 //   - One entry does a bounded amount of work, however large the file is that it deletes or replaces.
 //
+// A command changes only the rows and fields of its frame, which apply_frame_table_test.go lists. The test rig checks
+// that after each command.
+//
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes
 // the changed ones back.
 //

@@ -223,6 +223,7 @@ func (c *Catalog) replaceFile(
 	e entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
 ) *messages.CommandResult {
 	if sameContent(file, old) && file.LinkStamp == nil {
+		row.LinkStamp = old.LinkStamp
 		// its tags may have changed while the content was copied
 		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
 	}
@@ -233,7 +234,7 @@ func (c *Catalog) replaceFile(
 	case c.ruleFor(file.Tenant, file.Path) == nil:
 	case sameContent(file, old):
 		row.FirstVersion, row.Versioned, row.StoredStamp = old.VersionID(), old.Versioned, old.StoredStamp
-		row.Lock = c.keptLock(e, file, old)
+		row.RestoredFrom, row.Lock = old.RestoredFrom, c.keptLock(e, file, old)
 	default:
 		row.Lock = file.Lock
 		res := c.addVersion(e, file.Tenant, file.Path, old, row)

@@ -190,3 +190,10 @@ func TestLinkRelease_OtherContentWithTheSameIDIsSent(t *testing.T) {
 	assert.Equal(t, "one", b.latest())
 	assert.NotEqual(t, stale[0].String(), b.c.Version("default", llm+"w", 0).Extents[0].String())
 }
+
+func TestLinkRelease_ArrivesAfterAFileOfItWasRefilled(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.mustDo(a.putSame(release.FilesDir(llm, a.published("one", 20).Id)+"w", 20))
+	shipReleases(a, b)
+	assert.Equal(t, []string{"one"}, b.releaseNames())
+}

@@ -46,6 +46,15 @@ func setMeta(path string, id uint64, name, value string) *messages.Command {
 	return cmd
 }
 
+func TestVersions_AChangeOfTierKeepsWhichVersionWasRestored(t *testing.T) {
+	r := versionedRig(t)
+	first := r.mustDo(r.put("/f", 10)).Version
+	r.mustDo(r.put("/f", 20))
+	r.mustDo(changeVersion(messages.ChangeVersion_RESTORE, "/f", first))
+	r.mustDo(r.putSame("/f", 10))
+	assert.Equal(t, first, r.c.Version("default", "/f", 0).RestoredFrom)
+}
+
 func TestVersioning_RulesCanStillChangeAtTheirLimit(t *testing.T) {
 	r := newRig(t)
 	r.load(catalog.MaxRulesPerTenant, func(i int) *messages.Command {

@@ -1,0 +1,325 @@
+package catalog_test
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/link"
+	"tiercel/cluster/lock"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// tree is the part of a frame that concerns the files and rules of one tenant. It reads the state before the command.
+type tree struct {
+	*frame
+	tenant string
+}
+
+// tree allows changes of a tenant's usage, clock and derived rows. Verify compares those with the files.
+func (f *frame) tree(tenant string) tree {
+	t := tree{f, tenant}
+	if f.ranges[t.key("z/f/", "")] != nil {
+		return t
+	}
+	f.mayBelow(t.key("z/f/", ""), "+ value")
+	f.may("t/"+tenant, "used_bytes files version_clock.newest_stamp version_clock.edited_at", clockReading)
+	f.may("h/"+tenant, "spans.+")
+	f.mayBelow("M/", "*")
+	for name := range f.changes {
+		f.mayIf(name[0] == 'G' && name[len("G/")+16:] == tenant, name, "+ - rows")
+		f.mayIf(strings.Contains("dkn", name[:1]) && strings.Contains(name, t.key("/", "")), name, "*")
+	}
+	return t
+}
+
+func (t tree) key(table, path string) string { return table + t.tenant + "\x00" + path }
+
+func (t tree) current(path string) *messages.FileRow {
+	return rowBefore[*messages.FileRow](t.frame, t.key("f/", path))
+}
+
+// history returns the versions and delete markers of a path, newest first.
+func (t tree) history(path string) []*messages.FileRow {
+	rows := slices.Collect(maps.Values(t.below("~" + path + "\x01")))
+	if row := t.current(path); row != nil {
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, func(a, b *messages.FileRow) int { return cmp.Compare(b.VersionID(), a.VersionID()) })
+	return rows
+}
+
+func (t tree) version(path string, id uint64) *messages.FileRow {
+	for _, row := range t.history(path) {
+		if id == row.VersionID() || id == row.Version || id == 0 && !row.Old() ||
+			id == model.NullVersion && !row.Versioned {
+			return row
+		}
+	}
+	return nil
+}
+
+func (t tree) below(prefix string) map[string]*messages.FileRow {
+	return rowsBefore[*messages.FileRow](t.frame, t.key("f/", prefix))
+}
+
+// directory is below without the staging directories in dir.
+func (t tree) directory(dir string) map[string]*messages.FileRow {
+	rows := t.below(dir)
+	maps.DeleteFunc(rows, func(name string, _ *messages.FileRow) bool { return model.InStaging("/" + name) })
+	return rows
+}
+
+// rules returns the versioning rule and the lock rule of a path. Either may be nil.
+func (t tree) rules(path string) (rule *messages.VersioningRow, locks *messages.LockRule) {
+	for i := range path {
+		if path[i] == '/' && !model.InRecordsDir(path) && !model.InStaging(path) {
+			rule = cmp.Or(rowBefore[*messages.VersioningRow](t.frame, t.key("p/", path[:i+1])), rule)
+			locks = cmp.Or(rule.GetLock(), locks)
+		}
+	}
+	return rule, locks
+}
+
+// editVersion allows changes of one version, which may be nil.
+func (t tree) editVersion(path string, row *messages.FileRow, fields ...string) {
+	if row != nil {
+		t.may(rowName(t.key("f/", path), row), fields...)
+	}
+}
+
+func (t tree) edit(path string, fields ...string) { t.editVersion(path, t.current(path), fields...) }
+
+func (t tree) removeBelow(dir string) {
+	for name := range t.below(dir) {
+		t.edit(dir+name, "-")
+	}
+}
+
+// amend is editVersion for a change that links replicate.
+func (t tree) amend(path string, id uint64, fields string) {
+	row := t.version(path, id)
+	t.editVersion(path, row, fields)
+	if !row.Old() && t.replicate(path) {
+		t.edit(path, restamped(row))
+	}
+}
+
+// restamped returns the fields of a new link stamp for the same content.
+func restamped(row *messages.FileRow) string {
+	if row.GetLinkStamp().GetContent() == 0 {
+		return "link_stamp"
+	}
+	return strings.Join(within("link_stamp", strings.Fields("link epoch time_us origin seen published")), " ")
+}
+
+// displace allows the current file to become an old version. Only a null version may be removed, and only where
+// versioning is not enabled.
+func (t tree) displace(path string) {
+	t.replicate(path)
+	rule, _ := t.rules(path)
+	if rule == nil {
+		t.edit(path, "-")
+		return
+	}
+	t.edit(path, "replaced_stamp ages_from_ms")
+	if rule.State == suspended {
+		t.editVersion(path, t.version(path, model.NullVersion), "-")
+	}
+}
+
+// store allows a row at a path that equals want, except in some fields. It renews the path's upload or staging record.
+func (t tree) store(path string, want *messages.FileRow, except ...string) {
+	key := t.key("f/", path)
+	t.copies[key] = append(t.copies[key], rowCopy{want, splitFields(except)})
+	if rest, isPart := strings.CutPrefix(path, model.PartsDir); isPart {
+		id, _, _ := strings.Cut(rest, "/")
+		path = model.UploadsDir + id
+		t.edit(path, "ages_from_ms")
+	}
+	targets := []string{path}
+	if strings.HasPrefix(path, model.UploadsDir) {
+		targets = []string{lifecycle.TargetOf(want), lifecycle.TargetOf(cmp.Or(t.current(path), want))}
+	}
+	for _, target := range targets {
+		t.edit(release.StagingRecord(release.StagingDir(target)), "ages_from_ms")
+	}
+}
+
+// addVersion allows a new version that has all fields of source, apart from its place in the history and its lock.
+func (t tree) addVersion(path string, source *messages.FileRow, requested *messages.ObjectLock, except ...string) {
+	t.displace(path)
+	rule, locks := t.rules(path)
+	want := proto.CloneOf(source)
+	want.Version, want.Versioned, want.AgesFromMs = t.index, rule.GetState() == enabled, t.runningMs()
+	want.FirstVersion, want.RestoredFrom, want.ReplacedStamp = 0, 0, 0
+	if !want.DeleteMarker {
+		want.Lock = lock.New(locks, requested, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
+	}
+	t.store(path, want, append(except, "stored_stamp")...)
+}
+
+func (t tree) delete(path string) {
+	t.addVersion(path, &messages.FileRow{DeleteMarker: true}, nil, "tier modified_unix_ms")
+}
+
+func (t tree) move(from, to string) {
+	t.addVersion(to, t.current(from), nil, "charged_meta_bytes", restamped(t.current(from)))
+	t.delete(from)
+}
+
+func (t tree) restore(path string, id uint64) {
+	if row := t.version(path, id); row.Old() {
+		t.addVersion(path, row, nil, "restored_from modified_unix_ms charged_meta_bytes", restamped(row))
+	}
+}
+
+// deleteVersion may remove one version. If that is the newest, the next one may become current.
+func (t tree) deleteVersion(m *messages.ChangeVersion) {
+	row, all := t.version(m.Path, m.VersionId), t.history(m.Path)
+	t.editVersion(m.Path, row, "-")
+	t.addGaps()
+	if row.Version == all[0].Version {
+		t.replicate(m.Path)
+		if len(all) > 1 && !all[1].DeleteMarker {
+			t.editVersion(m.Path, all[1], "version first_version replaced_stamp ages_from_ms", restamped(all[1]))
+		}
+	}
+}
+
+// addGaps allows changes of the gaps in the tenant's history, provided that they still cover the earlier ones.
+func (t tree) addGaps() {
+	key := "h/" + t.tenant
+	if t.changes[key] == nil || slices.Contains(t.allowed[key], "gaps") {
+		return
+	}
+	gaps := t.changes[key].after.(*messages.ExpiredRow).Gaps
+	for _, old := range t.changes[key].before.(*messages.ExpiredRow).Gaps {
+		if !slices.ContainsFunc(gaps, func(g *messages.ExpiredRow_Gap) bool {
+			return bytes.HasPrefix(old.Prefix, g.Prefix) && g.FromStamp <= old.FromStamp &&
+				g.BeforeStamp >= old.BeforeStamp
+		}) {
+			return
+		}
+	}
+	t.may(key, "gaps")
+}
+
+// write allows a file with these attributes and the extents of content. It allows nothing and returns false if the
+// command repeats an idempotency key.
+func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) bool {
+	t, key := f.tree(file.Tenant), f.cmd.IdempotencyKey
+	if _, repeated := f.valueBefore(t.key("i/", key)); repeated {
+		return false
+	}
+	if key != "" {
+		t.rememberKey(key)
+	}
+	f.mayBelow("m/"+hex16(f.index), "+")
+	old := t.current(file.Path)
+	same := file.Conditions.GetSameContent() ||
+		link.SameVersion(old, file.LinkStamp, file.ModifiedUnixMs) && old.Lock == nil
+	t.writeRow(file, content, same && old != nil && old.SizeBytes == file.SizeBytes && old.Crc32C == file.Crc32C)
+	if l, ok := t.linkOver(file.Path); ok && file.LinkStamp != nil {
+		l.receive(file.Path)
+	}
+	return true
+}
+
+// writeRow allows a new version, or with inPlace a change of tier, which keeps all that the attributes do not name.
+func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow, inPlace bool) {
+	want, except := &messages.FileRow{}, ownCharge
+	if inPlace {
+		want = t.current(file.Path)
+	}
+	want.SizeBytes, want.Crc32C, want.Tier, want.TierAsked = file.SizeBytes, file.Crc32C, file.Tier, file.TierAsked
+	want.ContentType, want.ModifiedUnixMs = file.ContentType, cmp.Or(file.ModifiedUnixMs, t.cmd.ProposedUnixMs)
+	want.Extents, want.Manifest, want.ManifestExtents = content.GetExtents(), content.GetManifest(), 0
+	want.SharedCharge = 0
+	if model.InStaging(file.Path) && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {
+		want.SharedCharge = content.GetSharedCharge()
+	}
+	if !inPlace || file.LinkStamp != nil {
+		want.Meta, want.LinkStamp = file.Meta, file.LinkStamp
+	}
+	if t.replicate(file.Path) && file.LinkStamp == nil {
+		except += " " + restamped(want)
+	}
+	if !inPlace {
+		t.addVersion(file.Path, want, file.Lock, except)
+		return
+	}
+	rule, locks := t.rules(file.Path)
+	if file.Lock != nil && locks != nil {
+		want.Lock = lock.Merge(want.Lock, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
+	}
+	if strings.HasPrefix(file.Path, model.PartsDir) || strings.HasPrefix(file.Path, model.UploadsDir) {
+		want.AgesFromMs = t.runningMs()
+	}
+	want.FirstVersion, want.Version = want.VersionID(), t.index
+	if rule == nil {
+		t.edit(file.Path, "-")
+		want.FirstVersion, want.Versioned, want.StoredStamp, want.RestoredFrom = 0, false, 0, 0
+	}
+	t.store(file.Path, want, except)
+}
+
+// rememberKey may add an idempotency key, and evict the oldest of its class if the tenant is at the limit.
+func (t tree) rememberKey(key string) {
+	t.may("t/"+t.tenant, "idempotency_keys batch_keys")
+	t.may(t.key("i/", key), "+")
+	t.mayBelow(t.key("j/", ""), "+ -")
+	rows := rowsBefore[*messages.IdempotencyRow](t.frame, t.key("i/", ""))
+	maps.DeleteFunc(rows, func(_ string, row *messages.IdempotencyRow) bool {
+		return row.Batch != strings.HasPrefix(key, model.BatchKeyMark)
+	})
+	keys := slices.SortedFunc(maps.Keys(rows), func(a, b string) int { return int(rows[a].Index - rows[b].Index) })
+	if len(keys) >= max(1, int(t.cluster().IdempotencyKeysPerTenant)) {
+		t.may(t.key("i/", keys[0]), "-")
+	}
+}
+
+// compose may remove the parts and the record of their upload. The file has the extents of the parts, in order.
+func (f *frame) compose(m *messages.ComposeFile) {
+	t, content := f.tree(m.File.Tenant), &messages.FileRow{}
+	for _, part := range m.Parts {
+		if row := t.current(m.Directory + "/" + part.Name); row != nil {
+			content.Extents = append(content.Extents, withContent(row, f.valueBefore).Extents...)
+		}
+	}
+	if !f.write(m.File, content) {
+		return
+	}
+	for _, part := range m.Parts {
+		t.displace(m.Directory + "/" + part.Name)
+	}
+	if record := m.File.Conditions.GetSource(); strings.HasPrefix(record, model.UploadsDir) {
+		t.edit(record, "-")
+	}
+}
+
+func (t tree) setVersioning(m *messages.SetVersioning) {
+	rule, keep := t.key("p/", m.Prefix), t.key("o/", m.Prefix)
+	t.mayIf(m.SetKeep, keep, "+ keep_versions_seconds")
+	if m.State != off {
+		t.may(rule, "+ state")
+		t.mayIf(rowBefore[*messages.VersioningRow](t.frame, rule).GetState() != enabled, rule, "complete_stamp")
+		t.mayIf(m.Lock != nil, rule, "lock")
+		return
+	}
+	t.may(rule, "-")
+	above, _ := t.rules(strings.TrimSuffix(m.Prefix, "/"))
+	t.may(t.key("p/", above.GetPrefix()), "complete_stamp")
+	if rest := rowBefore[*messages.LifecycleRule](t.frame, keep); rest != nil && len(rest.Source) == 0 {
+		rest.Prefix, rest.KeepVersionsSeconds = "", nil
+		t.may(keep, "keep_versions_seconds")
+		t.mayIf(proto.Size(rest) == 0, keep, "-")
+	}
+}

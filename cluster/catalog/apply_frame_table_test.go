@@ -1,0 +1,325 @@
+package catalog_test
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// frames says what each accepted command may change, in addition to frame.anyEntry. A field that is not listed must
+// stay as it is. "+" allows adding the row, "-" removing it, and "*" any change. messages/rows.proto has the keys.
+var frames = map[string]func(*frame){
+	// Files and uploads.
+	"put_file": frameFor(func(f *frame, m *messages.PutFile) {
+		content := &messages.FileRow{Extents: m.Extents}
+		if m.Shares != nil {
+			content = f.tree(m.File.Tenant).version(m.Shares.Path, m.Shares.VersionId)
+		}
+		f.write(m.File, content)
+		f.mayIf(m.FoundFor != nil, "t/"+m.File.Tenant, "used_when_limited_bytes file_limit.files_when_set")
+	}),
+	"commit_upload": frameFor(func(f *frame, m *messages.CommitUpload) {
+		f.write(m.File, &messages.FileRow{Manifest: m.Upload})
+		f.may("u/"+hex16(m.Upload), "-")
+	}),
+	"compose_file": frameFor((*frame).compose),
+	"delete_file":  frameFor(func(f *frame, m *messages.DeleteFile) { f.tree(m.Tenant).delete(m.Path) }),
+	"move_file":    frameFor(func(f *frame, m *messages.MoveFile) { f.tree(m.Tenant).move(m.From, m.To) }),
+	"move_directory": frameFor(func(f *frame, m *messages.MoveDirectory) {
+		t := f.tree(m.Tenant)
+		for name := range t.directory(m.From) {
+			t.move(m.From+name, m.To+name)
+		}
+		t.edit(release.StagingRecord(m.From), "-")
+	}),
+	"stage_extents": frameFor(func(f *frame, m *messages.StageExtents) {
+		id := hex16(cmp.Or(m.Upload, f.index))
+		f.may("u/"+id, "+ extents size_bytes")
+		f.mayBelow("m/"+id, "+ extents.+")
+	}),
+	"abort_upload": frameFor(func(f *frame, m *messages.AbortUpload) {
+		for id, u := range rowsBefore[*messages.UploadRow](f, "u/") {
+			named := id == hex16(m.Upload) || m.Upload == 0 && u.Begun == m.Begun
+			f.mayIf(named && u.Session == f.cmd.Session, "u/"+id, "-")
+		}
+	}),
+	"open_session": frameFor((*frame).openSession),
+
+	// Versions and lifecycle rules.
+	"set_versioning":        treeFrame(tree.setVersioning),
+	"change_version/DELETE": treeFrame(tree.deleteVersion),
+	"change_version/RESTORE": treeFrame(func(t tree, m *messages.ChangeVersion) {
+		t.restore(m.Path, m.VersionId)
+	}),
+	"change_version/ROLL_BACK": treeFrame(func(t tree, m *messages.ChangeVersion) {
+		for _, step := range m.Steps {
+			if step.VersionId == 0 {
+				t.delete(step.Path)
+			} else {
+				t.restore(step.Path, step.VersionId)
+			}
+		}
+	}),
+	"change_version/SET_META": treeFrame(func(t tree, m *messages.ChangeVersion) {
+		t.amend(m.Path, m.VersionId, "charged_meta_bytes meta."+fieldKey(m.MetaName))
+	}),
+	"change_version/SET_LOCK": treeFrame(func(t tree, m *messages.ChangeVersion) {
+		if m.SetRetention {
+			t.amend(m.Path, m.VersionId, "lock.mode lock.until_unix_ms lock.ends_ms")
+		}
+		if m.Lock != nil && m.Lock.LegalHold != nil {
+			t.amend(m.Path, m.VersionId, "lock.legal_hold")
+		}
+	}),
+	"set_lifecycle": treeFrame(func(t tree, m *messages.SetLifecycle) {
+		t.may(t.key("o/", m.Prefix), "*")
+		if m.Below {
+			t.mayBelow(t.key("o/", m.Prefix), "*")
+		}
+	}),
+	"expire": (*frame).expire,
+	"evict":  frameFor((*frame).evict),
+
+	// Releases.
+	"change_release/PUBLISH": treeFrame(tree.publish),
+	"change_release/ACTIVATE": releaseFrame(func(t tree, r *messages.Release) {
+		t.activate(r, release.FilesDir(r.Directory, r.Id))
+	}),
+	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
+	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "meta./keep") }),
+	"change_release/LEASE":     releaseFrame(tree.changeLease),
+	"change_release/END_LEASE": releaseFrame(tree.changeLease),
+	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
+		t.may(t.key("f/", release.StagingRecord(t.res.Details["path"])), "+")
+	}),
+	"change_release/DISCARD": treeFrame(func(t tree, m *messages.ChangeRelease) {
+		t.removeBelow(m.From)
+		t.edit(release.StagingRecord(m.From), "-")
+	}),
+
+	// Links.
+	"change_link/create": frameFor(func(f *frame, m *messages.ChangeLink) {
+		scope := m.GetCreate().Scope
+		f.may("l/"+scope.Name, "+")
+		if old := rowBefore[*messages.LinkRow](f, "l/"+scope.Name); old != nil && f.res.Created {
+			f.link(old).remove("*")
+		}
+	}),
+	"change_link/remove": linkFrame(func(l linked, _ *messages.ChangeLink) { l.remove("-") }),
+	"change_link/dial":   linkFrame(func(l linked, _ *messages.ChangeLink) { l.may(l.name, "dial") }),
+	"change_link/merge": linkFrame(func(l linked, m *messages.ChangeLink) {
+		l.mayIf(m.GetMerge().GetRole() != nil, l.name, "terms.role")
+		l.mayIf(m.GetMerge().GetSettings() != nil, l.name, "terms.settings")
+		l.dropIncomplete()
+	}),
+	"change_link/report": linkFrame(func(l linked, m *messages.ChangeLink) {
+		l.may(l.name, "verified_origin received_until_unix_ms")
+		l.mayIf(m.GetReport().GetWalk() != nil, l.name, "report.walk")
+		l.mayIf(m.GetReport().GetError() != "", l.name, "report.error")
+		if m.GetReport().GetPeer() != nil {
+			l.may(l.name, "report.peer report.at_unix_ms report.error missing", walkRequest)
+			l.mayBelow(l.root+"w", "-")
+			l.dropIncomplete()
+		}
+	}),
+	"change_link/offer":   linkFrame(linked.offer),
+	"change_link/enqueue": linkFrame(linked.enqueue),
+	"change_link/ack":     linkFrame(linked.ack),
+
+	// Tenants.
+	"set_quota":      tenantFrame("limited limit_bytes used_when_limited_bytes"),
+	"remove_quota":   tenantFrame("limited limit_bytes used_when_limited_bytes"),
+	"set_file_limit": tenantFrame("file_limit"),
+
+	// Volumes.
+	"create_volume": func(f *frame) {
+		f.may(volumeKey(f.cluster().NextVolume), "+")
+		f.may("c", "next_volume next_replica_gen")
+	},
+	"seal_volume": frameFor(func(f *frame, m *messages.SealVolume) {
+		if f.volume(m.Volume).State == messages.VolumeState_OPEN {
+			f.may(volumeKey(m.Volume), "state sealed_end sealed_unix_ms digest members.*.verified")
+			for _, fenced := range m.Fenced {
+				f.may(volumeKey(m.Volume), memberFields(fenced.Node, "fenced fenced_end"))
+			}
+			f.dropLeftMembers(f.volume(m.Volume))
+		}
+	}),
+	"reopen_volume": frameFor(func(f *frame, m *messages.ReopenVolume) {
+		short := m.RecoveredEnd < f.volume(m.Volume).CommittedEnd
+		f.mayIf(!short, volumeKey(m.Volume), "generation generation_start")
+		f.mayIf(short, volumeKey(m.Volume), "state sealed_end sealed_unix_ms lost.+ members.*.verified")
+	}),
+	"truncate_volume": volumeFrame("sealed_end digest lost.+"),
+	"retire_volume":   volumeFrame("state retired_at"),
+	"mark_scanned":    volumeFrame("unscanned"),
+	"drop_volume": frameFor(func(f *frame, m *messages.DropVolume) {
+		f.may(volumeKey(m.Volume), "-")
+		f.may("q/"+hex16(m.Volume), "+ value")
+	}),
+	"verify_member": frameFor(func(f *frame, m *messages.VerifyMember) {
+		f.may(volumeKey(m.Volume), memberFields(m.Node, "verified damaged"))
+		f.mayIf(len(f.volume(m.Volume).Digest) == 0, volumeKey(m.Volume), "digest")
+	}),
+	"mark_damaged": frameFor(func(f *frame, m *messages.MarkDamaged) {
+		f.may(volumeKey(m.Volume), memberFields(m.Node, "verified damaged damaged_at"))
+	}),
+	"change_members": frameFor(func(f *frame, m *messages.ChangeMembers) {
+		for _, node := range m.Add {
+			f.may(volumeKey(m.Volume), memberFields(node, "+"))
+			f.may("c", "next_replica_gen")
+		}
+		for _, removed := range m.Remove {
+			f.may(volumeKey(m.Volume), memberFields(removed.Node, "-"))
+			for _, other := range f.volume(m.Volume).Members {
+				f.mayIf(other.Job == m.Job && other.Verified, volumeKey(m.Volume), memberFields(other.Node, "job"))
+			}
+		}
+	}),
+	"move_record": frameFor((*frame).moveRecord),
+
+	// Workers and jobs.
+	"register_worker": frameFor(func(f *frame, m *messages.RegisterWorker) {
+		f.may("w/"+m.Node, "+ address http name disk_type dc dc_asked rack host version max_cluster_version",
+			"incarnation changed_at")
+		f.mayIf(m.Worker.RaftId != 0, "w/"+m.Node, "raft_id")
+		f.relabel()
+	}),
+	"change_worker_state": frameFor(func(f *frame, m *messages.ChangeWorkerState) { f.transit(m.Node, m.To) }),
+	"remove_worker":       frameFor(func(f *frame, m *messages.RemoveWorker) { f.leave(m.Node) }),
+	"set_draining": frameFor(func(f *frame, m *messages.SetDraining) {
+		f.may("w/"+m.Node, "draining")
+		for _, job := range rowsBefore[*messages.JobRow](f, "b/") {
+			if !m.Draining && job.Kind == messages.JobKind_DRAIN && job.Subject == m.Node {
+				f.changeJob(job.Id, messages.JobState_CANCELLED)
+			}
+		}
+	}),
+	"create_job": frameFor(func(f *frame, m *messages.CreateJob) {
+		f.may("b/"+hex16(f.index), "+")
+		f.mayIf(m.Kind == messages.JobKind_DRAIN, "w/"+m.Subject, "draining")
+		for id, job := range rowsBefore[*messages.JobRow](f, "b/") {
+			same := job.Active() && job.Kind == m.Kind && job.Subject == m.Subject && job.Tier == m.Tier
+			f.mayIf(same && m.BytesPerSecond != 0, "b/"+id, "bytes_per_second changed_unix_ms")
+		}
+	}),
+	"update_job": frameFor(func(f *frame, m *messages.UpdateJob) {
+		f.may("b/"+hex16(m.Id), "owner_generation owner_term changed_unix_ms blockers quarantined",
+			"total_bytes done_bytes total_items done_items")
+	}),
+	"change_job_state": frameFor(func(f *frame, m *messages.ChangeJobState) { f.changeJob(m.Id, m.To) }),
+
+	// The cluster.
+	"bootstrap":        clusterFrame("+"),
+	"check_state_hash": clusterFrame(""),
+	"keep_master":      clusterFrame("kept_master"),
+	"raise_version":    clusterFrame("cluster_version"),
+	"set_storm_brake":  clusterFrame("brake"),
+	"set_tier":         frameFor(func(f *frame, m *messages.SetTier) { f.may("c", "tiers."+fieldKey(m.Tier.Tier)) }),
+	"set_settings": func(f *frame) {
+		f.may("c", "settings")
+		f.may("z/f/", "+ value")
+	},
+	"set_license": func(f *frame) { f.changeLicense("license") },
+	"note_license_time": func(f *frame) {
+		f.changeLicense("license.expired license.seen_unix_ms license.leapt_from_unix_ms license.leapt_to_unix_ms")
+	},
+	"set_pin": frameFor(func(f *frame, m *messages.SetPin) {
+		f.mayIf(m.Release, "c", "expired_snapshot", elementFields("pins", m.Id, "-"))
+		f.mayIf(m.Snapshot != 0, "c", elementFields("pins", m.Id, "snapshot"))
+		f.may("c", elementFields("pins", cmp.Or(m.Id, f.index), "+ expires_at_ms until_unix_ms"))
+	}),
+	"master_started": frameFor(func(f *frame, m *messages.MasterStarted) {
+		f.may("c", "term master master_since_unix_ms term_starts.+ next_volume", skippedReplicas)
+		f.mayIf(len(f.cluster().TermStarts) == 64, "c", "term_starts never_given") // the oldest are dropped
+		f.mayIf(f.cluster().KeptMaster != m.Node, "c", "kept_master")
+		f.unfinishedPins("expires_at_ms until_unix_ms")
+	}),
+	"raise_generation": frameFor(func(f *frame, m *messages.RaiseGeneration) {
+		f.may("c", "generation fork")
+		for node, w := range rowsBefore[*messages.WorkerRow](f, "w/") {
+			if node != m.Node && slices.Contains(m.Superseded, w.RaftId) {
+				f.leave(node)
+			}
+		}
+	}),
+
+	// Recovery.
+	"recover_catalog": frameFor(func(f *frame, m *messages.RecoverCatalog) {
+		f.may("c", "generation fork set_aside.+ next_volume next_replica_gen adopt_below brake")
+		f.unfinishedPins("snapshot volumes_below expires_at_ms until_unix_ms")
+		f.may("w/"+m.Founder, "+")
+		f.mayBelow("w/", "raft_id address changed_at max_cluster_version")
+		f.mayBelow("v/", "state retired_at gaps unscanned recovered", memberFields("*", "verified job unreported"))
+		for id, v := range rowsBefore[*messages.VolumeRow](f, "v/") {
+			f.mayIf(v.State == messages.VolumeState_OPEN, "v/"+id, "sealed_end sealed_unix_ms")
+		}
+	}),
+	"adopt_copy": frameFor(func(f *frame, m *messages.AdoptCopy) {
+		f.may(volumeKey(m.Volume), "generation", memberFields(m.Node, "*"))
+		f.may("c", skippedReplicas)
+	}),
+	"adopt_volume": frameFor(func(f *frame, m *messages.AdoptVolume) {
+		f.may(volumeKey(m.Volume), "+", memberFields(m.Copies[0].Node, "*"))
+		if v := f.volume(m.Volume); m.End > v.GetSealedEnd() || m.Generation > v.GetGeneration() {
+			f.may(volumeKey(m.Volume), "generation sealed_end digest unscanned", memberFields("*", "verified fenced"))
+		}
+	}),
+}
+
+// Fields that change together.
+const (
+	skippedReplicas = "next_replica_gen never_given.+ never_given.*.below"
+	walkRequest     = "terms.settings.revision terms.settings.compares"
+	linkDates       = "latest_unix_ms misdated_before misdated_files"
+	clockReading    = "version_clock.span version_clock.era_starts"
+	ownCharge       = "charged_bytes charged_meta_bytes"
+	sharedCharge    = "shared_charge " + ownCharge
+)
+
+func TestFrame_EveryCommandHasOne(t *testing.T) {
+	assert.ElementsMatch(t, allKinds(new(messages.Command).ProtoReflect().Descriptor()),
+		slices.Collect(maps.Keys(frames)))
+}
+
+// frameFor passes the message of the command's kind to allow.
+func frameFor[M any](allow func(*frame, M)) func(*frame) {
+	return func(f *frame) {
+		cmd := f.cmd.ProtoReflect()
+		allow(f, cmd.Get(cmd.WhichOneof(cmd.Descriptor().Oneofs().ByName("kind"))).Message().Interface().(M))
+	}
+}
+
+func clusterFrame(fields string) func(*frame) { return func(f *frame) { f.may("c", fields) } }
+
+func volumeFrame(fields string) func(*frame) {
+	return frameFor(func(f *frame, m interface{ GetVolume() uint64 }) { f.may(volumeKey(m.GetVolume()), fields) })
+}
+
+func tenantFrame(fields string) func(*frame) {
+	return frameFor(func(f *frame, m interface{ GetTenant() string }) { f.may("t/"+m.GetTenant(), fields) })
+}
+
+func treeFrame[M interface{ GetTenant() string }](allow func(tree, M)) func(*frame) {
+	return frameFor(func(f *frame, m M) { allow(f.tree(m.GetTenant()), m) })
+}
+
+func releaseFrame(allow func(tree, *messages.Release)) func(*frame) {
+	return treeFrame(func(t tree, m *messages.ChangeRelease) {
+		if r := t.release(m.Directory, m.Name); r != nil {
+			allow(t, r)
+		}
+	})
+}
+
+func linkFrame(allow func(linked, *messages.ChangeLink)) func(*frame) {
+	return frameFor(func(f *frame, m *messages.ChangeLink) {
+		allow(f.link(rowBefore[*messages.LinkRow](f, "l/"+m.Ref.Name)), m)
+	})
+}
