@@ -2,7 +2,8 @@
 #
 #   make run     build and start one node on ./tiercel-data
 #   make test    the checks that find most, in about six minutes on two cores
-#   make ci      everything that must hold before a change goes in
+#   make ci      the gate that every change must pass: .ci/run
+#   make soak    all other checks; run it before closing an issue
 #
 # The others are for working on it; CONTRIBUTING.md says when.
 
@@ -21,25 +22,9 @@ LICENSE_KEY ?=
 STAMP    := -X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)
 FUZZTIME ?= 30s
 SPECTRAL := 6.16.3
-# Simulation: SEEDS worlds, the first from SEED.
-SEEDS    ?= 1000
+# The sim targets play SEEDS seeds, starting at SEED.
 SEED     ?= 1
-# make ci adds this many worlds. Their seed comes from the commit: each commit meets new worlds,
-# and a run can be repeated.
-FRESH_SEEDS ?= 400
-CLUSTER_SEEDS ?= 80
-ACTOR_SEEDS ?= 20
-LINK_SEEDS ?= 100
-FRESH_LINK_SEEDS ?= 6
-SPACE_SEEDS ?= 1000
-FRESH_SPACE_SEEDS ?= 100
-RELEASE_SEEDS ?= 1000
-FRESH_RELEASE_SEEDS ?= 10
-FRESH_SEED  := $(shell git log -1 --format=%ct 2>/dev/null || date +%s)
-# make test runs one in this many tests of the simulator, and make ci tries one in twenty planted bugs. Each commit gets
-# a different selection.
-STORY_SHARES ?= 6
-PLANTED      ?= $(shell expr $(FRESH_SEED) % 20 + 1)/20
+SEEDS    ?= $(if $(filter file,$(origin SEED)),100,1)
 MAX_BINARY_BYTES := 50000000
 # The last commit of format 1. drill-upgrade copies files from its program.
 OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
@@ -51,9 +36,9 @@ RACED    := ./actors/runtime ./actors/runtime/sim ./internal/edge/... ./store/..
 	./httpapi ./httpapi/connection ./httpapi/request ./httpapi/files ./httpapi/admission ./httpapi/s3
 
 .DEFAULT_GOAL := build
-.PHONY: run build test ci drills openapi golangci planted race race-if-possible drill-partitions sim \
-	sim-cluster sim-actors sim-links sim-space sim-releases sim-fresh drill-disks drill-upgrade python s3-clients \
-	s3-conformance bench proto lint fuzz clean format size notices unit stories some-stories
+.PHONY: run build test ci soak drills-gate drills-soak drills-s3 openapi golangci planted race drill-partitions \
+	drill-disks drill-upgrade python s3-clients s3-conformance bench proto lint fuzz clean format size notices unit \
+	stories seeds sim-random
 
 run: build
 	./bin/tiercel server --data-dir $(DATA)
@@ -71,9 +56,19 @@ notices:
 
 DRILLS := ./cmd/tiercel/internal/drill
 
-# The simulator uses one core, so it runs next to the other packages.
-test: format size
-	@$(MAKE) --no-print-directory -j2 some-stories unit
+# $(MISSING) CHECK NEEDS reports a check that cannot run on this machine, and fails if CI=true.
+MISSING := "$(CURDIR)/.ci/missing"
+
+# Runs each test of the simulator in its own process. A simulation uses one thread and little memory; these settings
+# save about a quarter of its processor time.
+SIMULATE = go test -vet=all -count=1 -timeout $(SIM_TIMEOUT) $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) \
+	-exec 'env GOMAXPROCS=1 GOGC=400 "$(CURDIR)/.ci/shard"' ./actors/simtest
+SIM_TIMEOUT = 20m
+# The suites whose listed seeds make test plays. make seeds plays those of the other suites.
+TEST_SUITES := ^Test(|Cluster|Space)Seeds$$
+
+test: format size unit
+	$(SIMULATE) -run '$(TEST_SUITES)'
 
 # The architecture test and the checks of generated files are Go tests like the others. They read all of the source, so
 # results are not cached. Planted bugs are only checked to fit the code.
@@ -81,43 +76,46 @@ unit:
 	PLANTED_SHARE=none \
 		go test -vet=all -count=1 -timeout 20m $$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
 
-# The tests of the simulator, with few seeds.
 stories:
-	go test -count=1 -timeout 60m ./actors/simtest
+	$(SIMULATE) -skip 'Seeds$$'
 
-some-stories:
-	@echo "simulator: one test in $(STORY_SHARES); make stories runs them all"
-	@some=$$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' actors/simtest/*_test.go | grep -v 'Seeds$$' | \
-			awk '(NR + $(FRESH_SEED)) % $(STORY_SHARES) == 0' | tr '\n' '|'); \
-		TIERCEL_SEEDS=10 go test -vet=all -count=1 -timeout 20m -run "^($${some}TestSeeds|TestClusterSeeds)\$$" \
-			./actors/simtest
+seeds:
+	$(SIMULATE) -run 'Seeds$$' -skip '$(TEST_SUITES)'
 
 planted:
-	go test -count=1 -timeout 180m ./internal/planted
+	go test -count=1 -timeout 60m -run TestPlantedBugsAreCaught ./internal/planted
 
-# Quick checks come first. Drills are real processes and run one at a time. They mostly wait, so work that only needs a
-# processor runs concurrently, at the lowest priority.
-ci: size openapi golangci lint unit python ml dashboard-test s3-clients
-	@nice -n 19 $(MAKE) --no-print-directory stories sim-fresh race-compile packages-test >bin/beside.log 2>&1 & \
-		beside=$$!; \
-		$(MAKE) --no-print-directory drills; drills=$$?; \
-		wait $$beside; beside=$$?; cat bin/beside.log; [ $$drills = 0 ] && [ $$beside = 0 ]
-	@$(MAKE) --no-print-directory race-if-possible
-	@echo "planted bugs: share $(PLANTED); make planted tries them all"
-	PLANTED_SHARE=$(PLANTED) go test -count=1 -timeout 40m ./internal/planted
+ci:
+	@.ci/run
 
-drills: kubernetes drill-readme drill-partitions drill-disks drill-upgrade
-	go test -count=1 -timeout 40m $(DRILLS)
+# Each part is a target. make soak PARTS='race planted' runs only those, and SOAK_SEED repeats a run's random seeds.
+PARTS := sim-random lint golangci packages-test openapi drills-soak drills-s3 drill-partitions drill-disks \
+	drill-upgrade kubernetes monitoring dashboard-test ml race planted
+soak:
+	@.ci/soak $(PARTS)
+
+# Drills run real processes, one drill at a time. These three targets divide the drills without a build tag.
+GATE_DRILLS := Kill_|Failover_|RollingRestart_|Contract_|Start_|TakeOver_|Index_Survives|Heal_Flipped|Access_ACluster
+GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access)
+
+drills-gate:
+	go test -vet=all -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
+
+drills-s3: s3-clients
+	go test -count=1 -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)
+
+drills-soak:
+	go test -count=1 -timeout 40m -skip '$(GATE_DRILLS)|^TestS3_' $(DRILLS)
 
 # The OpenAPI document against the rules of OpenAPI itself, its examples included. What
 # it says of this server is a Go test.
 openapi:
 	@if ! command -v npm >/dev/null 2>&1; then \
-		echo "OpenAPI rules: NOT RUN, they need npm (Node.js)"; \
+		$(MISSING) "OpenAPI rules" "npm (Node.js)"; \
 	elif [ ! -x bin/spectral-$(SPECTRAL)/node_modules/.bin/spectral ] && \
 		! npm install --silent --no-save --no-audit --no-fund --ignore-scripts \
 			--prefix bin/spectral-$(SPECTRAL) @stoplight/spectral-cli@$(SPECTRAL); then \
-		echo "OpenAPI rules: NOT RUN, spectral $(SPECTRAL) could not be installed"; \
+		$(MISSING) "OpenAPI rules" "spectral $(SPECTRAL), which npm could not install"; \
 	else \
 		bin/spectral-$(SPECTRAL)/node_modules/.bin/spectral lint --fail-severity warn \
 			--ruleset .ci/spectral.yaml httpapi/openapi.json; \
@@ -132,59 +130,32 @@ bin/golangci-lint: .ci/golangci/go.mod
 	go -C .ci/golangci build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 race:
-	CGO_ENABLED=1 go test -p 1 -race -short -count=1 -timeout 20m $(RACED)
-
-# Fills the build cache for race, which reports any error.
-.PHONY: race-compile
-race-compile:
-	@CGO_ENABLED=1 go test -race -run '^$$' $(RACED) >/dev/null 2>&1 || true
-
-# The race detector needs a C compiler, which a user's machine may not have.
-race-if-possible:
 	@if command -v "$$(go env CC)" >/dev/null 2>&1; then \
-		$(MAKE) --no-print-directory race; \
+		CGO_ENABLED=1 go test -p 1 -race -short -count=1 -timeout 20m $(RACED); \
 	else \
-		echo "race detector: NOT RUN, it needs a C compiler (gcc)"; \
+		$(MISSING) "race detector" "a C compiler (gcc)"; \
 	fi
 
-sim:
-	TIERCEL_SEEDS=$(SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m $(if $(TIERCEL_LOG)$(TIERCEL_TRACE),-v) -run 'TestSeeds' ./actors/simtest
+# Seeds outside the list. CONTRIBUTING.md describes the suites.
+SIMS := sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases
+.PHONY: $(SIMS)
+sim:          SUITES :=
+sim-cluster:  SUITES := Cluster
+sim-actors:   SUITES := Actor|LinkActor|Merge
+sim-links:    SUITES := Link
+sim-space:    SUITES := Space
+sim-locks:    SUITES := Lock
+sim-releases: SUITES := Release
+$(SIMS): SIM_TIMEOUT = 120m
+$(SIMS):
+	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
 
-# Clusters of 2 to 20 nodes: slower, so fewer.
-sim-cluster:
-	TIERCEL_SEEDS=$(CLUSTER_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'TestClusterSeeds' ./actors/simtest
-
-# Crashes of single actors, and crashes during merges of the journal.
-sim-actors:
-	TIERCEL_SEEDS=$(ACTOR_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'Test(Actor|LinkActor|Merge)Seeds' ./actors/simtest
-
-# Two clusters with a link between them.
-sim-links:
-	TIERCEL_SEEDS=$(LINK_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'TestLinkSeeds' ./actors/simtest
-
-# Combinations of the features that hold or free space.
-sim-space:
-	TIERCEL_SEEDS=$(SPACE_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'TestSpaceSeeds' ./actors/simtest
-
-# Releases and directory renames, racing with writers, readers and faults.
-sim-releases:
-	TIERCEL_SEEDS=$(RELEASE_SEEDS) TIERCEL_SEED=$(SEED) \
-		go test -count=1 -timeout 120m -run 'TestReleaseSeeds' ./actors/simtest
-
-sim-fresh:
-	@echo "fresh seed $(FRESH_SEED); repeat with: make sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)"
-	@$(MAKE) --no-print-directory sim SEED=$(FRESH_SEED) SEEDS=$(FRESH_SEEDS)
-	@echo "clusters: repeat with: make sim-cluster SEED=$(FRESH_SEED) CLUSTER_SEEDS=$(CLUSTER_SEEDS)"
-	@$(MAKE) --no-print-directory sim-cluster SEED=$(FRESH_SEED)
-	@$(MAKE) --no-print-directory sim-actors SEED=$(FRESH_SEED)
-	@$(MAKE) --no-print-directory sim-links SEED=$(FRESH_SEED) LINK_SEEDS=$(FRESH_LINK_SEEDS)
-	@$(MAKE) --no-print-directory sim-space SEED=$(FRESH_SEED) SPACE_SEEDS=$(FRESH_SPACE_SEEDS)
-	@$(MAKE) --no-print-directory sim-releases SEED=$(FRESH_SEED) RELEASE_SEEDS=$(FRESH_RELEASE_SEEDS)
+# Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
+RANDOM_SEEDS := sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
+	sim-locks SEEDS=20 sim-releases SEEDS=10
+sim-random:
+	@echo $(RANDOM_SEEDS) | \
+		xargs -t -n 2 -P 2 make -s SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
 
 # Partitions of real processes by a packet filter, in a separate network namespace;
 # it needs root and iptables.
@@ -193,13 +164,13 @@ drill-partitions:
 		unshare -n sh -c 'ip link set lo up && \
 			go test -count=1 -timeout 20m -tags $(TAGS),partitions -run TestPartition -v $(DRILLS)'; \
 	else \
-		echo "partitions: NOT RUN, they need root, unshare, ip and iptables"; \
+		$(MISSING) "partitions" "root, unshare, ip and iptables"; \
 	fi
 
 # The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
 .PHONY: drill-readme
 drill-readme:
-	@test="go test -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
+	@export PYTHON='$(PYTHON)'; test="go test -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
 # Disks of real processes that hang, fail and fill up, in a separate mount namespace;
@@ -209,11 +180,11 @@ drill-disks:
 			mkfs.ext4 -q -F $$d.img && mount -o loop $$d.img $$d && umount $$d; \
 			s=$$?; rm -rf $$d $$d.img; exit $$s' >/dev/null 2>&1; then \
 		tests=TestDisk; if ! command -v bindfs >/dev/null 2>&1; then \
-			tests=TestDisk_OneThat; echo "a disk that answers nothing: NOT RUN, it needs bindfs"; fi; \
+			tests=TestDisk_OneThat; $(MISSING) "a disk that answers nothing" "bindfs" || exit; fi; \
 		unshare -m sh -c 'mount --make-rprivate / && \
 			go test -count=1 -timeout 20m -tags $(TAGS),disks -run '"$${tests}"' -v $(DRILLS)'; \
 	else \
-		echo "disks: NOT RUN, they need root, unshare, loop devices and mkfs.ext4"; \
+		$(MISSING) "disks" "root, unshare, loop devices and mkfs.ext4"; \
 	fi
 
 # The Helm chart, and a drill that runs its pods in network namespaces; the drill needs root and ip.
@@ -224,7 +195,7 @@ kubernetes: build
 	@if unshare -mn sh -c 'ip link add type bridge && ip link add type veth' >/dev/null 2>&1; then \
 		cd deploy/helm/test && unshare -mn $(CURDIR)/bin/chart.test -test.run TestDrill -test.timeout 15m -test.v; \
 	else \
-		echo "pods of the chart: NOT RUN, they need root, unshare and ip"; \
+		$(MISSING) "pods of the chart" "root, unshare and ip"; \
 	fi
 
 manifests:
@@ -236,14 +207,13 @@ drill-upgrade:
 
 # The alert rules against their tests. Then all alerts and panels on a real Prometheus, while a drill hurts its cluster.
 .PHONY: monitoring
-drills: monitoring
 monitoring:
 	@if command -v prometheus >/dev/null 2>&1 && command -v promtool >/dev/null 2>&1; then \
 		promtool check rules deploy/monitoring/alerts.yaml && \
 		promtool test rules deploy/monitoring/alerts_test.yaml && \
 		go test -count=1 -timeout 20m -tags $(TAGS),monitoring -run TestMonitoring $(DRILLS); \
 	else \
-		echo "monitoring: NOT RUN, it needs prometheus and promtool"; \
+		$(MISSING) "monitoring" "prometheus and promtool"; \
 	fi
 
 # The dashboard. Its bundle is committed, so only these targets need Node.js. CHROMIUM names another browser program.
@@ -256,13 +226,13 @@ dashboard: $(DASHBOARD_TOOLS)
 
 dashboard-test:
 	@if ! command -v npm >/dev/null 2>&1 || ! node -e 'process.exit(+(parseInt(process.versions.node) < 20))'; then \
-		echo "dashboard: NOT RUN, it needs Node.js 20 and npm"; exit; \
+		$(MISSING) "dashboard" "Node.js 20 and npm"; exit; \
 	fi; \
 	set -e; $(MAKE) --no-print-directory build $(DASHBOARD_TOOLS); cd $(DASHBOARD); \
 	npm run -s format-check; npm run -s types; ./bundle generated/dist; \
 	diff -rq dist generated/dist || { echo "the committed bundle is out of date; run: make dashboard"; exit 1; }; \
 	if command -v "$${CHROMIUM:-chromium}" >/dev/null 2>&1; then npm test -s; else \
-		echo "dashboard in a browser: NOT RUN, it needs chromium"; \
+		$(MISSING) "dashboard in a browser" "chromium"; \
 	fi
 
 dashboard-screenshot: build $(DASHBOARD)/node_modules/.package-lock.json
@@ -280,17 +250,16 @@ PYTHON ?= $(shell ! python3 $(PYTHON_EXTRAS) && /usr/bin/python3 $(PYTHON_EXTRAS
 	echo /usr/bin/python3 || echo python3)
 python:
 	@python='$(PYTHON)'; if ! $$python -c 'import sys; sys.exit(sys.version_info < (3, 9))' 2>/dev/null; then \
-		echo "Python client: NOT RUN, it needs Python 3.9"; \
+		$(MISSING) "Python client" "Python 3.9"; \
 	else \
-		$$python $(PYTHON_EXTRAS) || echo "Python client with numpy, fsspec and pandas: NOT RUN, it needs them"; \
 		$(MAKE) --no-print-directory build && cd clients/python && \
-			TIERCEL=$(CURDIR)/bin/tiercel $$python -m unittest discover -s tests; \
+			TIERCEL=$(CURDIR)/bin/tiercel $$python tests/run.py; \
 	fi
 
 # Real AI tools against real nodes: clients/python/tests/ml, in a conda-forge environment with the packages of
 # .ci/ml.txt. ML_ENV names an environment that you installed yourself; ML_TESTS selects files or passes pytest options.
 ML_ENV   ?= $(CURDIR)/bin/ml
-ML_TESTS ?= tests/ml
+ML_TESTS ?= tests/ml tests/test_arrays.py::Arrays tests/test_readme.py
 .PHONY: ml ml-env
 ml: ml-env
 	@if [ -x $(ML_ENV)/bin/pytest ]; then \
@@ -298,16 +267,16 @@ ml: ml-env
 			TIERCEL=$(CURDIR)/bin/tiercel PYTHONPATH=$$PWD:$$PWD/tests \
 			$(ML_ENV)/bin/pytest -q -p no:cacheprovider $(ML_TESTS); \
 	else \
-		echo "AI tools: NOT RUN, they need micromamba and the conda-forge packages of .ci/ml.txt"; \
+		$(MISSING) "AI tools" "micromamba and the conda-forge packages of .ci/ml.txt"; \
 	fi
 
 # A failed installation leaves no environment. The copy of the list records what was installed.
 ml-env:
-	@if [ $(ML_ENV) = $(CURDIR)/bin/ml ] && command -v micromamba >/dev/null && \
-		! cmp -s .ci/ml.txt bin/ml/ml.txt; then \
+	@if [ $(ML_ENV) = $(CURDIR)/bin/ml ] && ! cmp -s .ci/ml.txt bin/ml/ml.txt; then \
+		command -v micromamba >/dev/null || { $(MISSING) "ML libraries" micromamba; exit; }; \
 		rm -rf bin/ml; \
 		micromamba create -q -y -p $(ML_ENV) --override-channels -c conda-forge -f .ci/ml.txt && \
-			cp .ci/ml.txt bin/ml/ || rm -rf bin/ml; \
+			cp .ci/ml.txt bin/ml/ || { rm -rf bin/ml; exit 1; }; \
 	fi
 
 # Vectors a second that one Python process writes and gathers.
@@ -319,8 +288,8 @@ bench-python: build
 # Node.js 20; s3fs needs root and FUSE.
 s3-clients:
 	go -C .ci/s3 build -o ../../bin/s3-minio ./minio
-	-cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts
-	@.ci/s3/have aws boto3 javascript minio-go rclone restic s3cmd s3fs || true
+	cd .ci/s3 && npm ci --silent --no-audit --no-fund --ignore-scripts || $(MISSING) "the JavaScript SDK" npm
+	@.ci/s3/have aws boto3 javascript minio-go rclone restic s3cmd s3fs || $(MISSING) "S3 drills" "those clients"
 
 # The S3 test suites of versitygw and minio-go, judged against .ci/s3/expected-*.txt.
 s3-conformance:
@@ -350,10 +319,10 @@ image-push:
 
 packages-test: bin/linux-$(HOST_ARCH)/tiercel
 	@for tool in lintian rpm shellcheck systemd-analyze curl; do \
-		command -v $$tool >/dev/null || { echo "packages: NOT RUN, they need $$tool"; exit 0; }; \
+		command -v $$tool >/dev/null || { $(MISSING) "packages" "$$tool"; exit; }; \
 	done; \
 	skip=; deploy/packages/testdata/sandbox.sh "$(CURDIR)/bin" true 2>/dev/null || { skip=TestAsRoot; \
-		echo "installing the packages and running the image: NOT RUN, they need root, unshare, ip and overlayfs"; }; \
+		$(MISSING) "installed packages and the image" "root, unshare, ip and overlayfs" || exit; }; \
 	PROGRAM=../../$< go -C deploy/packages test -vet=all -count=1 -timeout 20m -skip "$$skip" .
 
 bench: build

@@ -10,7 +10,7 @@
 //	rule: docs/api.md "Paths"
 //	package: ./cluster/model
 //	run: TestCheckPath_
-//	env: TIERCEL_SEEDS=1
+//	env: TIERCEL_LOG=1
 //	seeds: 200
 //	expect: segment
 //	timeout: 2m

@@ -9,7 +9,7 @@ import (
 
 // TestPlantedBugsAreCaught plants every bug of testdata, each in a build of its
 // own. Run one with -run TestPlantedBugsAreCaught/<name>. PLANTED_SHARE=K/N tries the
-// K-th of N shares only (make ci takes another one for each commit), and "none" tries
+// K-th of N shares only, and "none" tries
 // none. The rest are only checked to fit the code.
 func TestPlantedBugsAreCaught(t *testing.T) {
 	bugs, err := LoadDir("testdata")

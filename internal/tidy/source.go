@@ -41,7 +41,7 @@ type file struct {
 
 // textFile matches the paths of the files whose content is checked.
 var textFile = regexp.MustCompile(
-	`\.(go|proto|md|txt|py|tsx?|m?js|css|html|json|yaml|toml|tpl|sh|service|conf)$|^Makefile$|^\.ci/run$`)
+	`\.(go|proto|md|txt|py|tsx?|m?js|css|html|json|yaml|toml|tpl|sh|service|conf)$|^Makefile$|^\.ci/\w+$`)
 
 // Load reads the repository under root, without build output, libraries and hidden directories other than .ci.
 func Load(root string) (*Tree, error) {

@@ -52,11 +52,11 @@ class Arrays(unittest.TestCase):
         self.c = rig.shared().client(patience=10)
 
     def test_vectors_are_gathered_in_the_order_asked_for(self) -> None:
-        vectors = np.random.rand(5000, 16).astype("f4")
+        vectors = np.random.RandomState(1).rand(5000, 16).astype("f4")
         with self.c.writer("/gather/") as w:
             for i, vector in enumerate(vectors):
                 w.add(f"{i}.npy", vector)
-        order = np.random.permutation(5000)
+        order = np.random.RandomState(2).permutation(5000)
         np.testing.assert_array_equal(self.c.gather(f"/gather/{i}.npy" for i in order), vectors[order])
         out = np.empty((2, 16), "f4")
         self.assertIs(self.c.gather(["/gather/1.npy", "/gather/0.npy"], out=out), out)
@@ -97,7 +97,7 @@ class Arrays(unittest.TestCase):
             self.c.gather(["/c.npy", "/other.npy"])
 
     def test_parts_of_an_array(self) -> None:
-        array = np.random.rand(1000, 7, 3)
+        array = np.random.RandomState(3).rand(1000, 7, 3)
         self.c.put("/array.npy", array)
         a = self.c.open_array("/array.npy")
         self.assertEqual((len(a), a.shape, a.dtype), (1000, (1000, 7, 3), array.dtype))
@@ -126,7 +126,7 @@ class Arrays(unittest.TestCase):
     def test_a_data_set_in_several_workers(self) -> None:
         from tiercel.torch import ArrayDataset
 
-        x, y = np.random.rand(100, 4).astype("f4"), np.arange(100)
+        x, y = np.random.RandomState(3).rand(100, 4).astype("f4"), np.arange(100)
         self.c.put("/train/x.npy", x)
         self.c.put("/train/y.npy", y)
         data = ArrayDataset("/train/x.npy", "/train/y.npy", client=self.c)

@@ -53,7 +53,8 @@ def test_debians_fsspec_conforms(tmp_path):
     code = "import fsspec; print(fsspec.__path__[0])"
     found = subprocess.run(["/usr/bin/python3", "-I", "-c", code], capture_output=True, text=True)
     if found.returncode:
-        pytest.skip("needs Debian's python3-fsspec")
+        report = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
+        report("needs Debian's python3-fsspec")
     shutil.copytree(found.stdout.strip(), tmp_path / "fsspec")
     shutil.copytree(abstract.__path__[0], tmp_path / "fsspec/tests/abstract", dirs_exist_ok=True)
     classes = [f"{__file__}::{c.__name__}" for c in Fixtures.__subclasses__()]

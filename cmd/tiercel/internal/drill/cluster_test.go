@@ -64,7 +64,7 @@ func requireConverged(t *testing.T, c *procs.Cluster, l *procs.Load) {
 // DRILL_FAILOVERS sets how often the master is killed (default 4).
 func TestFailover_KillingTheMasterLosesAndFailsNoWrite(t *testing.T) {
 	c := cluster(t, 5)
-	load := procs.StartLoad(c, 8, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 8, nextSeed(t))
 	var took []time.Duration
 	for range rounds(t, "DRILL_FAILOVERS", 4) {
 		load.For(500 * time.Millisecond)
@@ -86,7 +86,7 @@ func TestFailover_KillingTheMasterLosesAndFailsNoWrite(t *testing.T) {
 
 func TestFailover_APausedMasterAcknowledgesNothingAfterTheNewOneHasStarted(t *testing.T) {
 	c := cluster(t, 3)
-	load := procs.StartLoad(c, 4, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 4, nextSeed(t))
 	load.For(time.Second)
 	old := masterOf(t, c)
 	old.Pause()
@@ -99,7 +99,7 @@ func TestFailover_APausedMasterAcknowledgesNothingAfterTheNewOneHasStarted(t *te
 
 func TestRollingRestart_FailsNoRequest(t *testing.T) {
 	c := cluster(t, 5)
-	load := procs.StartLoad(c, 8, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 8, nextSeed(t))
 	for _, n := range c.Nodes {
 		require.NoError(t, n.Stop(procs.Timeout))
 		require.NoError(t, n.Start())

@@ -118,7 +118,7 @@ func TestDisk_OneThatHangsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		d := ext4(t, dir, of)
 		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		require.Equal(t, cluster.Nodes[0], masterOf(t, cluster))
-		load := procs.StartLoad(cluster, 8, uint64(time.Now().UnixNano()))
+		load := procs.StartLoad(cluster, 8, nextSeed(t))
 		load.For(2 * time.Second)
 		d.hangs(func() {
 			load.Mark()
@@ -174,7 +174,7 @@ func TestDisk_WhatLiesOnOneThatAnswersNothingIsReadElsewhere(t *testing.T) {
 	dir := t.TempDir()
 	stop, resume := stoppable(t, dir, 3)
 	cluster := clusterIn(t, dir, 4)
-	load := procs.StartLoad(cluster, 4, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(cluster, 4, nextSeed(t))
 	h := &healing{t: t, c: cluster, via: cluster.Nodes[0], sums: make(map[string][32]byte)}
 	h.fillIn(4, "models", "sessions")
 	stop()
@@ -206,7 +206,7 @@ func TestDisk_OneThatFailsIsNoYesAndTheClusterGoesOn(t *testing.T) {
 		d := ext4(t, dir, of)
 		cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // identical disks, so leadership does not move
 		// Of tier 3, what was not synced yet is lost with the disk's buffers.
-		load := procs.StartLoadIn(cluster, 8, uint64(time.Now().UnixNano()), "/models", "/sessions")
+		load := procs.StartLoadIn(cluster, 8, nextSeed(t), "/models", "/sessions")
 		load.For(2 * time.Second)
 		failing := cluster.Nodes[of-1]
 		d.ask(ext4Shutdown, noLogFlush)
@@ -245,7 +245,7 @@ func TestDisk_OneThatIsFullIsNoYesAndTheClusterGoesOn(t *testing.T) {
 	dir := t.TempDir()
 	d := mounted(t, dir, 3, "-t", "tmpfs", "-o", fmt.Sprintf("size=%d", fullDiskBytes), "tmpfs")
 	cluster := clusterIn(t, dir, 4)
-	load := procs.StartLoad(cluster, 4, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(cluster, 4, nextSeed(t))
 	h := &healing{t: t, c: cluster, via: cluster.Nodes[0], sums: make(map[string][32]byte)}
 	body := bytes.Repeat([]byte("full"), 2*mib)
 	const files = 60 // three copies each on four nodes

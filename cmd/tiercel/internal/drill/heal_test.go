@@ -28,7 +28,7 @@ func TestHeal_UnequalWorkersAreRepairedEvacuatedRebalancedAndDrained(t *testing.
 	for _, path := range []string{"/models/big-0", "/sessions/big-1", "/cache/big-2"} {
 		h.explained(path)
 	}
-	load := procs.StartLoad(h.c, 3, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(h.c, 3, nextSeed(t))
 
 	// A dead worker: repair from five missed heartbeats on, evacuation at ten.
 	// Volumes of the first moments, with fewer copies, have theirs: what only the victim held
@@ -110,7 +110,7 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 	h.fill(16)
 	// the only whole copy of a volume must not be the one that is spoilt
 	h.until("every copy to be there", procs.Timeout, h.quiet)
-	load := procs.StartLoad(h.c, 3, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(h.c, 3, nextSeed(t))
 	load.For(time.Second)
 	flipped, open := map[string]lie{}, 0
 	for _, n := range h.c.Nodes {
@@ -166,7 +166,7 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 // is refused, never served wrong, and all others outlive their volume.
 func (h *healing) flipTheOnlyCopy(path string) {
 	h.t.Helper()
-	load := procs.StartLoadIn(h.c, 2, uint64(time.Now().UnixNano()), "/models", "/sessions")
+	load := procs.StartLoadIn(h.c, 2, nextSeed(t), "/models", "/sessions")
 	var e struct {
 		Current struct {
 			Volumes []uint64 `json:"volume_ids"`

@@ -74,7 +74,7 @@ func TestIndex_AFailedFsyncStopsTheNodeAndLosesNothing(t *testing.T) {
 				require.EqualError(t, d.s.cmd.Wait(), "exit status 1", "%s", d.s.logs)
 			})
 			if untraced != nil {
-				t.Logf("NOT RUN: it needs strace (Debian: strace), and the right to trace a process: %v", untraced)
+				missingTool(t, "it needs strace (Debian: strace), and the right to trace a process: %v", untraced)
 				return
 			}
 			require.Contains(t, d.s.logs.String(), "input/output error")

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -37,7 +36,7 @@ var smallIndexCache = []string{"--index-cache", "8MiB"}
 func newIndexDrill(t *testing.T) *indexDrill {
 	d := &indexDrill{t: t, dir: t.TempDir()}
 	for n := range 4 {
-		d.writers = append(d.writers, newWriter(n, uint64(time.Now().UnixNano())))
+		d.writers = append(d.writers, newWriter(n, nextSeed(t)))
 	}
 	d.restart()
 	return d

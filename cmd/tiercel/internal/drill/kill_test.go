@@ -131,7 +131,7 @@ func TestKill_WhatWasAcknowledgedIsThereAfterKillMinus9(t *testing.T) {
 		require.NoError(t, err)
 		rounds = n
 	}
-	seed := uint64(time.Now().UnixNano())
+	seed := nextSeed(t)
 	t.Logf("seed %d, %d rounds", seed, rounds)
 	random := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()

@@ -91,7 +91,7 @@ func TestPartition_NeverTwoMastersAcknowledge(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := partitionable(t, 5)
-			load := procs.StartLoad(cluster, 8, uint64(time.Now().UnixNano()))
+			load := procs.StartLoad(cluster, 8, nextSeed(t))
 			for range rounds(t, "DRILL_PARTITIONS", 1) {
 				load.For(2 * time.Second)
 				old := masterOf(t, cluster)
@@ -113,7 +113,7 @@ func TestPartition_NeverTwoMastersAcknowledge(t *testing.T) {
 
 func TestPartition_AMinorityWithItsMasterWaitsAndAMajorityGoesOn(t *testing.T) {
 	cluster := partitionable(t, 5)
-	load := procs.StartLoad(cluster, 8, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(cluster, 8, nextSeed(t))
 	load.For(2 * time.Second)
 	old := masterOf(t, cluster)
 	minority := []*procs.Node{old}

@@ -3,6 +3,7 @@
 package drill
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -34,9 +35,12 @@ var expected = map[string]string{
 	"bin/tiercel license issue": `enterprise`,
 }
 
+// python runs the README's blocks of Python code.
+var python = cmp.Or(os.Getenv("PYTHON"), "python3")
+
 // optional has, for the start of some commands, a command that succeeds if their tool is installed.
 var optional = map[string]string{
-	"rclone": "rclone version", "python3": "python3 -c 'import boto3'", "import": "python3 -c 'import numpy'",
+	"rclone": "rclone version", "python3": "python3 -c 'import boto3'", "import": python + " -c 'import numpy'",
 }
 
 // reader is a person who types the README's commands into a fresh clone.
@@ -69,7 +73,7 @@ func TestReadme_ItsCommandsWorkAsWritten(t *testing.T) {
 			r.t = t
 			for _, block := range blocks.FindAllStringSubmatch(section, -1) {
 				if block[1] == "python" {
-					r.run("python3", block[2])
+					r.run(python, block[2])
 					continue
 				}
 				for line := range strings.Lines(block[2]) {
@@ -96,7 +100,7 @@ func lookUp(table map[string]string, script string) string {
 func (r *reader) run(interpreter, script string) {
 	t := r.t
 	if probe := lookUp(optional, script); probe != "" && exec.Command("sh", "-c", probe).Run() != nil {
-		t.Logf("NOT RUN, because %q fails: %s", probe, script)
+		missingTool(t, "%q fails: %s", probe, script)
 		return
 	}
 	ctx, interrupt := context.WithTimeout(context.Background(), 3*procs.Timeout)

@@ -114,7 +114,7 @@ func quiet(t *testing.T, c *procs.Cluster, n *procs.Node) {
 
 func TestRecover_AClusterThatLostEveryLogHasEveryFileAgain(t *testing.T) {
 	c := cluster(t, 3, "--journal-interval", "500ms")
-	load := procs.StartLoad(c, 4, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 4, nextSeed(t))
 	change(t, c.Nodes[0], "first")
 	quiet(t, c, c.Nodes[0])
 	change(t, c.Nodes[1], "second")
@@ -201,7 +201,7 @@ func TestRestore_ABackupInAnEmptyDirectoryHasTheFilesOfItsMoment(t *testing.T) {
 	c := cluster(t, 3)
 	change(t, c.Nodes[0], "first")
 	want := contents(t, c.Nodes[1])
-	load := procs.StartLoad(c, 2, uint64(time.Now().UnixNano())) // writes continue while it is taken
+	load := procs.StartLoad(c, 2, nextSeed(t)) // writes continue while it is taken
 	file := filepath.Join(t.TempDir(), "catalog.backup")
 	out, err := runVerb(t, "backup", "--server", "http://"+c.Nodes[1].HTTP, file)
 	require.NoError(t, err, out)

@@ -50,7 +50,7 @@ func TestRestore_BesideALiveClusterLeavesItAlone(t *testing.T) {
 	require.NoError(t, err, out)
 	var before statusOf
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &before))
-	load := procs.StartLoad(c, 2, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 2, nextSeed(t))
 
 	dir := filepath.Join(t.TempDir(), "restored")
 	out, err = runVerb(t, "restore", file, "--data-dir", dir)

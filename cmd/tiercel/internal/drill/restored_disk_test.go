@@ -39,7 +39,7 @@ func copyDir(t *testing.T, from, to string) {
 func TestRestoredDisk_TheNodeVotesAgainUnderAnotherIDAndNothingIsLost(t *testing.T) {
 	c := cluster(t, 3)
 	require.NoError(t, c.WaitFormed(procs.Timeout))
-	load := procs.StartLoadIn(c, 4, uint64(time.Now().UnixNano()), "/models")
+	load := procs.StartLoadIn(c, 4, nextSeed(t), "/models")
 	load.For(2 * time.Second)
 	saved := filepath.Join(t.TempDir(), "saved")
 	for round := range 4 {

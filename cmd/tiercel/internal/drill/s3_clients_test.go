@@ -82,8 +82,8 @@ func canRun(t *testing.T, clients ...string) bool {
 	t.Helper()
 	out, err := exec.Command("sh", append([]string{repositoryRoot + "/.ci/s3/have"}, clients...)...).CombinedOutput()
 	if err != nil {
-		require.Contains(t, string(out), "NOT RUN")
-		t.Logf("%s", out)
+		require.Contains(t, string(out), "is missing")
+		missingTool(t, "%s", out)
 	}
 	return err == nil
 }

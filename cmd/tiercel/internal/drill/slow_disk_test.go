@@ -26,7 +26,7 @@ func TestDisk_OneThatIsSlowIsNamedAndWritesGoOnWithoutIt(t *testing.T) {
 	dir := t.TempDir()
 	d := ext4(t, dir, 3)
 	cluster := clusterIn(t, dir, 4, "--disk-type", "ssd") // three others for three copies
-	load := procs.StartLoad(cluster, 8, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(cluster, 8, nextSeed(t))
 	count := func(wait func()) uint64 {
 		before := load.Acknowledged.Load()
 		wait()

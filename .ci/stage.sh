@@ -1,0 +1,17 @@
+# shellcheck shell=bash
+# Shared by the gate and the soak.
+
+# A missing tool fails its check.
+export CI=true
+
+# minutes SECONDS prints a duration.
+minutes() { printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); }
+
+# stage NAME COMMAND... runs the command and returns its status. The last line of the output has result and duration.
+stage() {
+	local start=$SECONDS status=0 result=passed
+	echo "=== $1"
+	"${@:2}" || status=$? result=FAILED
+	printf '=== %-18s %s %7s\n' "$1" $result "$(minutes $((SECONDS - start)))"
+	return $status
+}
