@@ -22,9 +22,10 @@ LICENSE_KEY ?=
 STAMP    := -X tiercel/internal/version.Version=$(VERSION) -X tiercel/internal/version.LicenseKey=$(LICENSE_KEY)
 FUZZTIME ?= 30s
 SPECTRAL := 6.16.3
-# The sim targets play SEEDS seeds, starting at SEED.
+# The sim targets play SEEDS seeds, starting at SEED. SEED alone replays one seed.
 SEED     ?= 1
 SEEDS    ?= $(if $(filter file,$(origin SEED)),100,1)
+$(if $(CLUSTER_SEEDS)$(ACTOR_SEEDS)$(LINK_SEEDS)$(SPACE_SEEDS)$(RELEASE_SEEDS),$(error every sim target takes SEEDS=N))
 MAX_BINARY_BYTES := 50000000
 # The last commit of format 1. drill-upgrade copies files from its program.
 OLD_COMMIT  ?= 53d9c09688c41acdb1855755e4bd6f71406f320e
@@ -99,7 +100,7 @@ GATE_DRILLS := Kill_|Failover_|RollingRestart_|Contract_|Start_|TakeOver_|Index_
 GATE_DRILLS := ^Test($(GATE_DRILLS)|Recover_ACluster|Restore_ABackupIn|S3_TheGoSDK|S3_Access)
 
 drills-gate:
-	go test -vet=all -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
+	go test -vet=off -count=1 -timeout 20m -run '$(GATE_DRILLS)' $(DRILLS)
 
 drills-s3: s3-clients
 	go test -count=1 -timeout 20m -run '^TestS3_' -skip '$(GATE_DRILLS)' $(DRILLS)
@@ -170,7 +171,8 @@ drill-partitions:
 # The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
 .PHONY: drill-readme
 drill-readme:
-	@export PYTHON='$(PYTHON)'; test="go test -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
+	@export PYTHON='$(PYTHON)'; \
+	test="go test -vet=off -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
 
 # Disks of real processes that hang, fail and fill up, in a separate mount namespace;
@@ -337,7 +339,7 @@ format:
 	if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 
 lint: format
-	go vet ./...
+	go vet -tags $(TAGS),readme ./...
 	go tool staticcheck ./...
 
 # Each fuzz target for FUZZTIME. Making an input smaller that only reached new code is not

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"io"
 	"log/slog"
+	mathrand "math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -90,7 +91,7 @@ func TestHostile_GarbageOnThePortOfNodesEndsItsConnectionAndNothingElse(t *testi
 	const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 	settings := h2(0, 4, 0, 0, "")
 	noise := make([]byte, 64<<10)
-	_, err = rand.Read(noise)
+	_, err = mathrand.NewChaCha8([32]byte{}).Read(noise)
 	require.NoError(t, err)
 	for name, raw := range map[string]string{
 		"nothing": "", "noise": string(noise), "HTTP/1.1": "GET / HTTP/1.1\r\nHost: h\r\n\r\n",

@@ -166,7 +166,7 @@ func TestHeal_FlippedBytesAreNeverServedAndOneScrubMendsThemAll(t *testing.T) {
 // is refused, never served wrong, and all others outlive their volume.
 func (h *healing) flipTheOnlyCopy(path string) {
 	h.t.Helper()
-	load := procs.StartLoadIn(h.c, 2, nextSeed(t), "/models", "/sessions")
+	load := procs.StartLoadIn(h.c, 2, nextSeed(h.t), "/models", "/sessions")
 	var e struct {
 		Current struct {
 			Volumes []uint64 `json:"volume_ids"`

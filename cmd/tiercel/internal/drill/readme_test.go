@@ -61,7 +61,7 @@ func TestReadme_ItsCommandsWorkAsWritten(t *testing.T) {
 	env := slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "AWS_") })
 	r := reader{t, t.TempDir(), append(env, "PYTHONPATH="+root+"/clients/python")}
 	// The program is built already, and CI runs the tests by itself.
-	makefile := "include " + root + "/Makefile\nbuild: ;\nlint: ;\ntest: ;\n"
+	makefile := "include " + root + "/Makefile\nbuild: ;\nunit: ;\ntest: ;\n"
 	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "Makefile"), []byte(makefile), 0o644))
 	require.NoError(t, os.Mkdir(filepath.Join(r.dir, "bin"), 0o755))
 	require.NoError(t, os.Symlink(build(t), filepath.Join(r.dir, "bin", "tiercel")))

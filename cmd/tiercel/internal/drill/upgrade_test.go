@@ -59,7 +59,7 @@ func TestUpgrade_NodeByNodeUnderLoadAndNoWayBack(t *testing.T) {
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)
-	load := procs.StartLoad(c, 6, uint64(time.Now().UnixNano()))
+	load := procs.StartLoad(c, 6, nextSeed(t))
 	load.For(2 * time.Second)
 	var now upgradeProgress
 	require.NoError(t, c.Soon(c.Nodes[0], "/cluster/status", &now))
