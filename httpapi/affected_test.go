@@ -14,11 +14,11 @@ import (
 
 var fakeAffected = []*messages.AffectedFile{
 	{Tenant: "acme", Path: "/a", Version: 7, SizeBytes: 10, State: messages.ContentState_CONTENT_LOST,
-		Volumes: []uint64{3, 4}},
+		Tier: 2, Volumes: []uint64{3, 4}},
 	{Tenant: "acme", Path: "/b \"q\"", Version: 8, SizeBytes: 11, State: messages.ContentState_CONTENT_STRANDED,
-		Volumes: []uint64{5}},
+		Tier: 2, Volumes: []uint64{5}},
 	{Tenant: "zeta", Path: "/.s3/releases/m/.@/files/ab12/c", Version: 9,
-		State: messages.ContentState_CONTENT_DAMAGED, Volumes: []uint64{6}},
+		State: messages.ContentState_CONTENT_DAMAGED, Tier: 2, Volumes: []uint64{6}},
 }
 
 // Affected looks at one file more than it was asked to name, so that a page of it may be
@@ -62,9 +62,9 @@ func TestAffected_ListsTheFilesByTenantAndPathAPageAtATime(t *testing.T) {
 	all, next := get("")
 	assert.Empty(t, next)
 	assert.JSONEq(t, `{"files":[
-	 {"tenant":"acme","path":"/a","version":7,"size_bytes":10,"state":"lost","volume_ids":[3,4]},
-	 {"tenant":"acme","path":"/b \"q\"","version":8,"size_bytes":11,"state":"stranded","volume_ids":[5]},
-	 {"tenant":"zeta","path":"/m/c","version":9,"size_bytes":0,"state":"damaged","volume_ids":[6],
+	 {"tenant":"acme","path":"/a","version":7,"size_bytes":10,"tier":2,"state":"lost","volume_ids":[3,4]},
+	 {"tenant":"acme","path":"/b \"q\"","version":8,"size_bytes":11,"tier":2,"state":"stranded","volume_ids":[5]},
+	 {"tenant":"zeta","path":"/m/c","version":9,"size_bytes":0,"tier":2,"state":"damaged","volume_ids":[6],
 	  "release_id":"ab12","release_directory":"/m/"}],
 "next_cursor":""}`, all)
 	first, next := get("?state=damaged&limit=2")

@@ -20,13 +20,14 @@ func firstLines(text string, n int) string {
 func TestStatus_BeginsWithWhatIsWrongAndWhatToDo(t *testing.T) {
 	for _, c := range []struct{ status, want string }{
 		{`{"state":"healthy","cluster_id":"c-1"}`, "state      healthy\ncluster    c-1"},
-		{`{"state":"degraded","warnings":["no heartbeat from n-1, n-2; start them","more is wrong"]}`,
+		{`{"state":"degraded","warnings":[{"severity":"warning","text":"no heartbeat from n-1, n-2; start them"},` +
+			`{"severity":"warning","text":"more is wrong"}]}`,
 			"warning: no heartbeat from n-1, n-2\n  to do: start them\nwarning: " +
 				"more is wrong"},
-		{`{"state":"no_master","warnings":["there is no master: this node hears 1 of the 3 voters; start the others: ` +
-			`n-1"]}`,
+		{`{"state":"no_master","warnings":[{"severity":"warning","text":` +
+			`"there is no master: this node hears 1 of the 3 voters; start the others: n-1"}]}`,
 			"warning: there is no master: this node hears 1 of the 3 voters\n  to do: start the others: n-1"},
-		{`{"state":"no_master","warnings":["a node is starting"]}`,
+		{`{"state":"no_master","warnings":[{"severity":"warning","text":"a node is starting"}]}`,
 			"warning: there is no master: a node is starting\n  to do: " + wait},
 		{`{"state":"no_master"}`, "critical: there is no master\n  to do: " + wait},
 		{`{"state":"degraded"}`, "warning: not all workers are healthy\n  fix: tiercel workers"},

@@ -24,7 +24,8 @@ func TestWorkersRemove_SaysWhatTheClusterCannotGiveWithoutIt(t *testing.T) {
 	c := newShell(t)
 	c.server.Say("GET /cluster/workers/n-1", said(`{"worker_id":"n-1","state":"healthy"}`),
 		said(`{"worker_id":"n-1","state":"left"}`))
-	c.server.Say("GET /cluster/status", said(`{"warnings":["old"]}`), said(`{"warnings":["old","two stay"]}`))
+	c.server.Say("GET /cluster/status", said(`{"warnings":[{"text":"old"}]}`),
+		said(`{"warnings":[{"text":"old"},{"text":"two stay"}]}`))
 	c.server.Say("DELETE /cluster/workers/n-1", clienttest.Answer{Status: 204})
 	assert.Equal(t, "n-1 was permanently removed from the cluster\nwarning: two stay\n",
 		c.must("workers", "remove", "n-1"))

@@ -38,7 +38,8 @@ func (l *lane) sendInParts(ctx context.Context, t *transfer) error {
 // open pins the version of a file that is current in the sending cluster, and makes it the one to send. Choosing and
 // pinning it in one call leaves no round trip in which it can be replaced.
 func (l *lane) open(ctx context.Context, t *transfer) error {
-	opened, err := l.from.fetch(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Open: true}})
+	// No content is read, but checkPieces rejects an empty part.
+	opened, err := l.from.fetch(ctx, []*messages.LinkPiece{{Entry: t.entry, Part: true, Open: true, Length: 1}})
 	if err := refusal(opened, err); err != nil {
 		return err
 	}

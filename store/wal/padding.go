@@ -10,7 +10,7 @@ import (
 
 // The active segment is padded ahead of its frames. An append then overwrites blocks that the file has
 // already, so its sync writes no metadata and takes about half the time. Older segments and a closed log have no
-// padding. A program that does not know padding drops it as an unfinished append.
+// padding.
 const (
 	maxPadding = 256 << 10
 	// A segment is padded once it has 1/padFrom of its full size.

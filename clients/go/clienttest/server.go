@@ -234,7 +234,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 
 const statusAnswer = `{"cluster_id":"c-1","epoch":"1.2","state":"healthy","master":{"worker_id":"n-1","address":"127.0.0.1:8892"},
 "workers":{"total":1,"healthy":1},"capacity":{"total_bytes":1099511627776,"used_bytes":1048576,"free_bytes":1099510579200},
-"files":{"count":3,"logical_bytes":12,"raw_bytes":512},"warnings":["tier 1 has one copy only"],"future":{"field":true}}`
+"files":{"count":3,"logical_bytes":12,"raw_bytes":512},
+"warnings":[{"severity":"warning","text":"tier 1 has one copy only"}],"future":{"field":true}}`
 
 func (s *Server) file(w http.ResponseWriter, r *http.Request, tenant, path string, fault Fault) {
 	if err := model.CheckPath(path); err != nil {

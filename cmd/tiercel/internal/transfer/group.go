@@ -160,7 +160,7 @@ func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
 	}, true
 }
 
-// batch stores files with one request.
+// batch stores files with one request, or one by one if that is invalid as a whole, as with a repeated path.
 func (p *putter) batch(ctx context.Context, items []local, files []tiercel.BatchFile) {
 	refused, err := p.c.PutBatch(ctx, files, p.o.Tier)
 	reasons := map[string]error{}
@@ -169,6 +169,8 @@ func (p *putter) batch(ctx context.Context, items []local, files []tiercel.Batch
 	}
 	for _, item := range items {
 		switch {
+		case model.CodeOf(err) == model.CodeInvalidArgument:
+			p.file(ctx, item)
 		case reasons[item.target] != nil:
 			p.tally.fail(item.name, reasons[item.target])
 		case err != nil:
