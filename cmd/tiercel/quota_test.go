@@ -58,7 +58,7 @@ func TestQuota_SetsAndTakesAwayAndSaysWhatIsInForce(t *testing.T) {
 	}
 	assert.Equal(t, []string{
 		`{"limit_bytes":10737418240,"tenant":"a"}`, `{"limit_bytes":1000,"tenant":"a"}`,
-		`{"limit_bytes":null,"tenant":"a"}`,
+		`{"limit_bytes":null,"limit_files":null,"tenant":"a"}`,
 	}, bodies)
 
 	for _, wrong := range [][]string{
@@ -88,11 +88,11 @@ func TestQuota_VerifyFailsWhenSomethingIsCountedWrongly(t *testing.T) {
 func TestQuota_LimitsFilesWithoutTouchingTheLimitOnBytes(t *testing.T) {
 	c := newShell(t)
 	limited := said(`{"tenant":"a","limit_bytes":null,"limit_files":5,"used_bytes":7,"files":2}`)
-	c.server.Say("POST /quotas", limited, limited, said(`{"tenant":"a","used_bytes":7}`))
+	c.server.Say("POST /quotas", limited, said(`{"tenant":"a","used_bytes":7}`))
 	assert.Equal(t, "tenant a has no limit on bytes; it uses 7 B\nit may have 5 files, and has 2\n",
 		c.must("quota", "set", "a", "--files", "5"))
 	assert.Equal(t, "tenant a has no limit; it uses 7 B\n", c.must("quota", "remove", "a"))
-	for i, body := range []string{`"limit_files":5`, `"limit_bytes":null`, `"limit_files":null`} {
+	for i, body := range []string{`"limit_files":5`, `"limit_bytes":null,"limit_files":null`} {
 		assert.JSONEq(t, `{"tenant":"a",`+body+`}`, c.server.Asked[i].Body)
 	}
 }
