@@ -22,7 +22,7 @@ import (
 // `server`, a small stand-in for Tiercel or SeaweedFS.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "license" {
-		os.Exit(1) // like a binary from before there were licences
+		os.Exit(0) // an empty licence, which the fake server ignores
 	}
 	if len(os.Args) > 1 && (os.Args[1] == "echo" || os.Args[1] == "floor" || os.Args[1] == "server") {
 		if err := playChild(os.Args[1:]); err != nil {
