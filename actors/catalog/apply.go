@@ -10,10 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// turnEntries is how many entries are applied before the other messages in the mailbox get their turn. So a listing, a
-// status or a piece of a snapshot does not wait for the backlog of a saturated catalog. An entry counts once more for
-// each entryBytes.
-const turnEntries, entryBytes = 256, 4 << 10
+const entryBytes = 4 << 10 // see turnEntries
 
 // backlog has the entries that the log has delivered and that are not applied yet. The log's window limits it.
 type backlog struct {
@@ -40,9 +37,9 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 		return // the log resends after CatalogLoaded
 	}
 	b.entries = append(b.entries, m.Entries...)
-	if batch, weight := b.take(turnEntries - b.turn); weight > 0 {
+	if batch, weight := b.take(turnEntries.Get(ctx) - b.turn); weight > 0 {
 		c.applyBatch(ctx, batch)
-		if b.turn += weight; b.turn >= turnEntries {
+		if b.turn += weight; b.turn >= turnEntries.Get(ctx) {
 			ctx.Send(ctx.Self(), &messages.ApplyEntries{})
 		}
 	}
@@ -51,7 +48,7 @@ func (c *Catalog) onApply(ctx *runtime.Context, m *messages.ApplyEntries) {
 // drain applies the whole backlog. The log expects that its requests see all entries that it has delivered.
 func (c *Catalog) drain(ctx *runtime.Context) {
 	for len(c.backlog.entries) > 0 && !c.ended {
-		batch, _ := c.backlog.take(turnEntries)
+		batch, _ := c.backlog.take(turnEntries.Get(ctx))
 		c.applyBatch(ctx, batch)
 	}
 }

@@ -30,10 +30,7 @@ type Config struct {
 	Knows    uint32 // newest cluster version of this program
 }
 
-const (
-	raftNormal = 0    // raftpb.EntryNormal
-	maxWaiting = 4096 // lookups that wait for an index
-)
+const raftNormal = 0 // raftpb.EntryNormal
 
 // Catalog is the actor.
 type Catalog struct {
@@ -44,6 +41,7 @@ type Catalog struct {
 
 	onDisk    bool
 	offloaded int // lookups
+	feedPage  int // value of the knob
 
 	loader      loader
 	attempts    uint64 // to load; only the newest counts
@@ -105,6 +103,7 @@ func (c *Catalog) Receive(ctx *runtime.Context, msg any) {
 func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
+		c.feedPage = feedPage.Get(ctx)
 		c.load(ctx, nil)
 	case *messages.RebuildIndex:
 		c.onRebuildIndex(ctx, m)

@@ -254,16 +254,16 @@ func TestCatalog_AfterARestartItIsFedFromItsSnapshotWhateverTheLogStillSends(t *
 }
 
 func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
-	for _, perMessage := range []uint64{10, 4 * turnEntries} {
+	for _, perMessage := range []uint64{10, 4 * turnEntries.Default} {
 		r := newRig(t, 1, 0)
 		m := r.members[0]
 		m.catchUp()
 		before := r.last()
-		r.sessions(4 * turnEntries)
+		r.sessions(4 * turnEntries.Default)
 		for from := before + 1; from <= r.last(); from += perMessage {
 			m.feed(from, min(from+perMessage-1, r.last()))
 		}
-		assert.LessOrEqual(t, m.status().Applied, before+turnEntries, "a lookup has waited for the backlog")
+		assert.LessOrEqual(t, m.status().Applied, before+turnEntries.Default, "a lookup has waited for the backlog")
 		r.until("the backlog is not applied", func() bool { return m.status().Applied == r.last() })
 	}
 }
@@ -281,19 +281,19 @@ func withBacklog(t *testing.T, entries int) (*rig, *member) {
 
 // A restarted log checks the catalog's position once, so no entry of its predecessor may be applied afterwards.
 func TestCatalog_ReportsItsPositionAfterTheBacklog(t *testing.T) {
-	r, m := withBacklog(t, 4*turnEntries)
+	r, m := withBacklog(t, 4*turnEntries.Default)
 	assert.Equal(t, r.last(), m.where(), "entries were left")
 }
 
 // The message that begins the next turn arrives while the catalog is loading.
 func TestCatalog_AppliesAgainAfterARebuildBetweenTwoTurns(t *testing.T) {
-	_, m := withBacklog(t, 2*turnEntries)
+	_, m := withBacklog(t, 2*turnEntries.Default)
 	m.ask(&messages.RebuildIndex{Cause: "test"})
 	m.catchUp()
 }
 
 func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
-	r, m := withBacklog(t, 2*turnEntries)
+	r, m := withBacklog(t, 2*turnEntries.Default)
 	m.ask(&messages.InstallSnapshot{Node: "n-1", Index: r.last(), Term: 2})
 	r.until("no answer", func() bool { _, ok := answer[*messages.SnapshotInstalled](m); return ok })
 	installed, _ := answer[*messages.SnapshotInstalled](m)
@@ -302,14 +302,14 @@ func TestCatalog_FetchesNoSnapshotThatItsBacklogReaches(t *testing.T) {
 
 // A new learner needs a snapshot that includes the entry that has added it.
 func TestCatalog_ASnapshotIncludesTheBacklog(t *testing.T) {
-	r, m := withBacklog(t, 4*turnEntries)
+	r, m := withBacklog(t, 4*turnEntries.Default)
 	assert.Equal(t, r.last(), m.snapshot().Index)
 }
 
 func TestBacklog_LargeEntriesShortenATurn(t *testing.T) {
-	large := &messages.LogEntry{Data: make([]byte, turnEntries/2*entryBytes)}
+	large := &messages.LogEntry{Data: make([]byte, turnEntries.Default/2*entryBytes)}
 	b := backlog{entries: []*messages.LogEntry{large, large, large}}
-	batch, _ := b.take(turnEntries)
+	batch, _ := b.take(turnEntries.Default)
 	assert.Len(t, batch, 2)
 }
 
@@ -317,7 +317,7 @@ func TestCatalog_ContinuesAfterAnEntryThatExceedsItsTurn(t *testing.T) {
 	r := newRig(t, 1, 0)
 	m := r.members[0]
 	m.catchUp()
-	repeated := &messages.LogEntry{Index: r.last(), Data: make([]byte, turnEntries*entryBytes)}
+	repeated := &messages.LogEntry{Index: r.last(), Data: make([]byte, turnEntries.Default*entryBytes)}
 	r.sessions(1)
 	m.ask(&messages.ApplyEntries{Term: 2, Entries: []*messages.LogEntry{repeated}})
 	m.feed(r.last(), r.last())

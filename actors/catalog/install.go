@@ -22,11 +22,7 @@ type fetching struct {
 	busy        bool // a piece is being written, or the whole verified
 }
 
-const (
-	fetchTimeout = time.Second      // then a piece is asked for again
-	fetchGiveUp  = 15 * time.Second // without any piece
-	fetchPiece   = 1 << 20
-)
+const fetchGiveUp = 15 * time.Second // without any piece
 
 type fetchDue struct{ number uint64 }
 
@@ -52,7 +48,7 @@ func (c *Catalog) onInstallSnapshot(ctx *runtime.Context, m *messages.InstallSna
 	c.fetches++
 	c.fetch = &fetching{req: m, number: c.fetches, lastReplyAt: ctx.Now()}
 	c.requestPiece(ctx)
-	ctx.After(fetchTimeout, fetchDue{c.fetches})
+	ctx.After(fetchTimeout.Get(ctx), fetchDue{c.fetches})
 }
 
 func (c *Catalog) requestPiece(ctx *runtime.Context) {
@@ -75,17 +71,17 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 	if !f.busy {
 		c.requestPiece(ctx)
 	}
-	ctx.After(fetchTimeout, fetchDue{f.number})
+	ctx.After(fetchTimeout.Get(ctx), fetchDue{f.number})
 }
 
 // onFetchSnapshot reads a piece of a snapshot file for another catalog.
 func (c *Catalog) onFetchSnapshot(ctx *runtime.Context, m *messages.FetchSnapshot) {
-	to, fs := ctx.Sender(), ctx.Runtime().FS()
+	to, fs, most := ctx.Sender(), ctx.Runtime().FS(), fetchPiece.Get(ctx)
 	c.pins.hold(m.Index, ctx.Now())
 	ctx.Offload(func() any {
 		r := &messages.FetchSnapshotReply{Header: messages.ReplyHeader(m.Header), Index: m.Index, Offset: m.Offset}
 		var err error
-		r.Data, r.TotalBytes, err = snapshot.ReadPiece(fs, m.Index, m.Offset, fetchPiece)
+		r.Data, r.TotalBytes, err = snapshot.ReadPiece(fs, m.Index, m.Offset, most)
 		r.Last = err == nil && m.Offset+uint64(len(r.Data)) == r.TotalBytes
 		r.Error = messages.FromError(err)
 		return &pieceRead{to: to, reply: r}

@@ -15,9 +15,6 @@ import (
 // manifestPage bounds the extents of one answer.
 const manifestPage = 4096
 
-// feedPage bounds the volume rows of one page of the change feed. Log entries are applied between two pages.
-const feedPage = 1024
-
 // maxFindRows bounds the rows that one FindExtents scans.
 const maxFindRows = 1024
 
@@ -38,7 +35,7 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		// A probe: the gateway no longer waits for its earlier lookups.
 		c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool { return w.req.ConfirmedBy != nil })
 	}
-	if len(c.waiting) >= maxWaiting {
+	if len(c.waiting) >= maxWaiting.Get(ctx) {
 		c.refuse(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
 			"too many lookups are waiting for the catalog to catch up"))
 		return
@@ -194,7 +191,7 @@ func (c *Catalog) status(m *messages.ClusterStatus) *messages.ClusterStatusReply
 func (c *Catalog) selectVolumes(m *messages.ClusterStatus) ([]*messages.VolumeRow, *messages.VolumeChanges) {
 	switch {
 	case m.Select.GetChangedSince() != nil:
-		return c.cat.VolumeChanges(m.Select.ChangedSince, feedPage)
+		return c.cat.VolumeChanges(m.Select.ChangedSince, c.feedPage)
 	case m.Select != nil:
 		return c.cat.VolumesOn(m.Select.OnNodes...), nil
 	}

@@ -12,10 +12,6 @@ import (
 	"tiercel/messages"
 )
 
-// maxOffloaded limits the lookups that read a view. Further ones are answered in the mailbox, which slows their
-// senders.
-const maxOffloaded = 8
-
 // lookedUp is the result of an offloaded lookup. reply is nil if the view has failed.
 type lookedUp struct {
 	waitingLookup
@@ -26,7 +22,7 @@ type lookedUp struct {
 // nor other lookups. It reports whether it has taken the lookup.
 func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) bool {
 	other := func(item *messages.LookupItem) bool { return item.GetStat() == nil && item.GetManifest() == nil }
-	if !c.onDisk || c.offloaded >= maxOffloaded || len(m.Items) == 0 || slices.ContainsFunc(m.Items, other) {
+	if !c.onDisk || c.offloaded >= maxOffloaded.Get(ctx) || len(m.Items) == 0 || slices.ContainsFunc(m.Items, other) {
 		return false
 	}
 	v := c.cfg.Direct.acquire()

@@ -112,7 +112,7 @@ func TestDirect_ShowsABatchBeforeItIsReported(t *testing.T) {
 func TestLookup_WhoseViewFailsIsAnsweredFromTheIndex(t *testing.T) {
 	m, store := withHookedStore(t)
 	store.failViews = true
-	for range 2 * maxOffloaded {
+	for range 2 * maxOffloaded.Default {
 		m.received = nil
 		m.ask(&messages.Lookup{
 			Header: &messages.Header{},

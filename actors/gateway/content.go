@@ -10,11 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of one Begin, which must fit into a message. Further writes go into the next Begin.
-const (
-	maxBeginItems     = 1024
-	maxBeginPathBytes = runtime.MaxMessageBytes / 2
-)
+const maxBeginPathBytes = runtime.MaxMessageBytes / 2
 
 // retryBegin asks for a volume again after a short pause.
 type retryBegin struct{}
@@ -45,7 +41,7 @@ func (g *Gateway) elsewhere(ctx *runtime.Context, o *op) {
 	}
 	g.forgetVolume(ctx, o)
 	g.later = append(g.later, o)
-	ctx.After(retryPause, retryBegin{})
+	ctx.After(retryPause.Get(ctx), retryBegin{})
 }
 
 // forgetVolume resets o to needVolume and discards its extent and command.
@@ -69,13 +65,13 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		return
 	}
 	g.stopGathering()
-	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), maxBeginItems))}
+	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), maxBeginItems.Get(ctx)))}
 	rest, pathBytes := g.begin[:0], 0
 	for _, o := range g.begin {
 		if g.ops[o.id] != o || o.state != needVolume {
 			continue // answered meanwhile
 		}
-		if pathBytes += len(o.file.Path); len(m.Items) == maxBeginItems || pathBytes > maxBeginPathBytes {
+		if pathBytes += len(o.file.Path); len(m.Items) == maxBeginItems.Get(ctx) || pathBytes > maxBeginPathBytes {
 			rest = append(rest, o)
 			continue
 		}
@@ -147,7 +143,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		}
 		t := target{grant.Volume, grant.Generation, grant.Primary}
 		b := batches[t]
-		if b == nil || bytes[t]+len(o.body) > maxBulkBytes {
+		if b == nil || bytes[t]+len(o.body) > maxBulkBytes.Get(ctx) {
 			if b == nil {
 				order = append(order, t)
 			} else {
@@ -169,7 +165,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		g.appendTo(ctx, t, batches[t])
 	}
 	if retry {
-		ctx.After(retryPause, retryBegin{})
+		ctx.After(retryPause.Get(ctx), retryBegin{})
 	}
 	g.flushBegin(ctx)
 }
@@ -250,7 +246,7 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 	}
 	g.commit(ctx, ready)
 	if retry {
-		ctx.After(retryPause, retryBegin{})
+		ctx.After(retryPause.Get(ctx), retryBegin{})
 	}
 }
 
@@ -280,7 +276,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		g.to(ctx, o, committing)
 		c := messages.CopyCommand(o.command) // a message must not change after it was sent
 		c.LowWater, c.Reserved = g.window.low, g.reservationEndedBy(o)
-		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes && len(m.Commands) > 0 {
+		if bytes += messages.SizeAtMost(c); bytes > maxCommitBytes.Get(ctx) && len(m.Commands) > 0 {
 			ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), m)
 			m, bytes = &messages.Commit{Header: &messages.Header{}}, messages.SizeAtMost(c)
 		}
@@ -304,7 +300,7 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
 		}
 		if out.Dropped {
 			// It never entered the log; the same sequence goes again at the next sweep.
-			o.since = ctx.Now().Add(retryPause - stepTimeout)
+			o.since = ctx.Now().Add(retryPause.Get(ctx) - stepTimeout.Get(ctx))
 			continue
 		}
 		o.index = out.Index

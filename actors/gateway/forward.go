@@ -99,7 +99,7 @@ func (g *Gateway) onForwarded(ctx *runtime.Context, m messages.Answer) {
 func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(g.forwards)) {
 		f := g.forwards[id]
-		lost := g.answerLost(f, now)
+		lost := g.answerLost(ctx, f)
 		switch {
 		case f.sent != nil && (lost && f.kind.Effect == messages.RequestEffect_ONCE_ONLY ||
 			now.After(f.deadline) && f.kind.Effect != messages.RequestEffect_CHANGES_NOTHING):
@@ -119,15 +119,15 @@ func (g *Gateway) sweepForwards(ctx *runtime.Context, now time.Time) {
 }
 
 // answerLost reports whether the master that received f was replaced at least blockingStepTimeout ago.
-func (g *Gateway) answerLost(f *forward, now time.Time) bool {
+func (g *Gateway) answerLost(ctx *runtime.Context, f *forward) bool {
 	if f.sent == nil || !g.master.GetReady() ||
 		g.master.EpochTerm == f.sent.EpochTerm && g.master.EpochGeneration == f.sent.EpochGeneration {
 		return false
 	}
 	if f.replaced.IsZero() {
-		f.replaced = now
+		f.replaced = ctx.Now()
 	}
-	return now.Sub(f.replaced) >= blockingStepTimeout
+	return ctx.Now().Sub(f.replaced) >= blockingStepTimeout.Get(ctx)
 }
 
 // noMaster returns the error for a request that found no master in time, with the reason if it is known.

@@ -19,7 +19,7 @@ func TestForward_AReplacedMasterMayStillAnswer(t *testing.T) {
 	second := master()
 	second.EpochTerm = 2
 	r.inject(second)
-	r.world.Run(blockingStepTimeout / 2)
+	r.world.Run(blockingStepTimeout.Default / 2)
 	first := r.held
 	require.Len(t, first, len(questions()))
 	r.held = nil
@@ -27,13 +27,13 @@ func TestForward_AReplacedMasterMayStillAnswer(t *testing.T) {
 		m.(messages.Answer).GetError().Code = "no_master"
 	}
 	r.inject(first...)
-	r.world.Run(blockingStepTimeout)
+	r.world.Run(blockingStepTimeout.Default)
 	require.Len(t, r.held, len(questions()), "the second master has them now")
 
 	third := master()
 	third.EpochTerm = 3
 	r.inject(third)
-	r.world.Run(blockingStepTimeout / 2)
+	r.world.Run(blockingStepTimeout.Default / 2)
 	r.inject(r.held...)
 	r.world.Run(100 * time.Millisecond)
 	for i, q := range questions() {

@@ -28,20 +28,9 @@ type Config struct {
 
 // Limits and timeouts.
 const (
-	maxOps      = 1 << 15
-	sweepEvery  = 100 * time.Millisecond
-	stepTimeout = 3 * time.Second // timeout after which a step is retried; retries are safe
-	// blockingStepTimeout is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
-	blockingStepTimeout = 500 * time.Millisecond
-	// appendTimeout is how long an append waits for the primary before it tries another volume. It is slightly longer
-	// than the primary's timeout for its followers.
-	appendTimeout = 2 * time.Second
-	// maxBulkBytes limits the body bytes in one message to a volume.
-	maxBulkBytes = 16 << 20
-	// maxCommitBytes limits the command bytes in one message to the master.
-	maxCommitBytes = 600 << 10
-	retryPause     = 20 * time.Millisecond
-	maxUploads     = 4096
+	maxOps     = 1 << 15
+	sweepEvery = 100 * time.Millisecond
+	maxUploads = 4096
 )
 
 // Gateway is the actor.
@@ -230,7 +219,7 @@ func (g *Gateway) announce(reason string) {
 
 // openSession proposes a new session. The catalog uses the session to recognize retried commands.
 func (g *Gateway) openSession(ctx *runtime.Context) {
-	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < blockingStepTimeout {
+	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < blockingStepTimeout.Get(ctx) {
 		return
 	}
 	g.opening = ctx.Now()

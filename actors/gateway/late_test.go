@@ -182,7 +182,7 @@ func TestPut_ACommitWithoutAnAnswerIsRepeatedUnderItsNumber(t *testing.T) {
 	r.send(&messages.Put{
 		Header: &messages.Header{Request: 7, BudgetMs: 30_000}, File: file("/a", 3), Body: []byte("abc"),
 	})
-	r.world.Run(2 * stepTimeout)
+	r.world.Run(2 * stepTimeout.Default)
 	require.GreaterOrEqual(t, len(r.commits), 2, "the master lives, and the answer was lost")
 	assert.Equal(t, r.commits[0].Sequence, r.commits[1].Sequence, "the log answers it, and does not do it twice")
 	r.outcome(r.commits[1], &messages.CommandResult{Version: 9})

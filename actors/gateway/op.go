@@ -199,7 +199,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		switch {
 		case now.After(o.deadline):
 			g.fail(ctx, o, g.late(o))
-		case now.Sub(o.since) < timeoutOf(o.state):
+		case now.Sub(o.since) < timeoutOf(ctx, o.state):
 		case o.state == committing:
 			again = append(again, o)
 		case o.state == beginning || o.state == appending:
@@ -210,17 +210,17 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		}
 	}
 	g.commit(ctx, again)
-	if now.Sub(g.beginAt) >= 2*blockingStepTimeout {
+	if now.Sub(g.beginAt) >= 2*blockingStepTimeout.Get(ctx) {
 		g.beginReq = 0
 	}
 	g.flushBegin(ctx)
 }
 
-func timeoutOf(s state) time.Duration {
+func timeoutOf(ctx *runtime.Context, s state) time.Duration {
 	if s == appending {
-		return appendTimeout
+		return appendTimeout.Get(ctx)
 	}
-	return stepTimeout
+	return stepTimeout.Get(ctx)
 }
 
 // late returns the error for a write whose deadline has passed: outcome_unknown if it may have been committed.
@@ -249,7 +249,7 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 	var again []*op
 	for _, o := range g.inOrder() {
 		switch {
-		case o.state == beginning, o.state == appending && ctx.Now().Sub(o.since) >= appendTimeout/2:
+		case o.state == beginning, o.state == appending && ctx.Now().Sub(o.since) >= appendTimeout.Get(ctx)/2:
 			g.queueBegin(ctx, o)
 		case o.state == committing, o.state == inLane && g.atHead(o):
 			again = append(again, o)

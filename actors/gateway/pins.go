@@ -14,8 +14,6 @@ const (
 	maxPins = 1 << 16
 	// stalledAfter is how long a reader may be idle and still keep its pin when space runs out.
 	stalledAfter = time.Minute
-	// maxNamedPins limits the pins of a reply. The last one stands for all others.
-	maxNamedPins = 64
 )
 
 // Pins has the pins of this node's readers (docs/design.md "Space"). It outlives restarts of the gateway, and only the
@@ -76,7 +74,7 @@ func (g *Gateway) onListPins(ctx *runtime.Context, m *messages.ListPins) {
 				named.Volumes, open[volume] = append(named.Volumes, volume), false
 			}
 		}
-		if n := len(reply.Pins); n == maxNamedPins {
+		if n := len(reply.Pins); n == maxNamedPins.Get(ctx) {
 			reply.Pins[n-1].Volumes = append(reply.Pins[n-1].Volumes, named.Volumes...)
 		} else if len(named.Volumes) > 0 {
 			reply.Pins = append(reply.Pins, named)

@@ -38,7 +38,7 @@ func pinnedAfter(t *testing.T, pins []*messages.ReaderPin, volumes []uint64) (pi
 			}
 			ctx.Request(to, &messages.ListPins{Header: &messages.Header{}, Volumes: volumes})
 		case *messages.ListPinsReply:
-			assert.LessOrEqual(t, len(m.Pins), maxNamedPins)
+			assert.LessOrEqual(t, len(m.Pins), maxNamedPins.Default)
 			for _, p := range m.Pins {
 				pinned = append(pinned, p.Volumes...)
 			}
@@ -51,7 +51,7 @@ func pinnedAfter(t *testing.T, pins []*messages.ReaderPin, volumes []uint64) (pi
 func TestListPins_NamesEveryPinnedVolumeHoweverManyReadersThereAre(t *testing.T) {
 	var pins []*messages.ReaderPin
 	var volumes []uint64
-	for id := uint64(1); id <= maxNamedPins+3; id++ {
+	for id := uint64(1); id <= maxNamedPins.Default+3; id++ {
 		pins = append(pins, &messages.ReaderPin{Id: id, LeaseMs: 60_000, Volumes: []uint64{1, id, 1000}})
 		volumes = append(volumes, id)
 	}

@@ -13,11 +13,7 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of reads.
-const (
-	maxReads      = 1 << 15
-	maxReadsBatch = 512
-)
+const maxReads = 1 << 15
 
 // reads batches lookups. One ReadIndex covers all reads that arrived before it was sent; later reads wait for the next.
 type reads struct {
@@ -29,9 +25,6 @@ type reads struct {
 	lostAt  time.Time // when the master was lost; zero if there is one
 	probeAt time.Time // when the local catalog is probed next; zero while it serves reads
 }
-
-// uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
-const uncheckedAfter = time.Second
 
 type read struct {
 	from     *actor.PID
@@ -110,8 +103,8 @@ func (g *Gateway) checkLinkRead(ctx *runtime.Context, m *messages.ReadLink) erro
 }
 
 // batchSize returns how many of the waiting reads fit into one message.
-func batchSize(waiting []*read) int {
-	waiting = waiting[:min(len(waiting), maxReadsBatch)]
+func batchSize(ctx *runtime.Context, waiting []*read) int {
+	waiting = waiting[:min(len(waiting), maxReadsBatch.Get(ctx))]
 	// it may be large, and goes alone
 	at := slices.IndexFunc(waiting, func(r *read) bool {
 		of := r.item.GetList().GetOf()
@@ -150,7 +143,7 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 		g.flushUnchecked(ctx)
 		return
 	}
-	n := batchSize(g.reads.waiting)
+	n := batchSize(ctx, g.reads.waiting)
 	g.nextID++
 	b := &readBatch{id: g.nextID, items: g.reads.waiting[:n:n], since: ctx.Now(), master: model.NodeID(g.master.Node)}
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
@@ -165,12 +158,12 @@ func (g *Gateway) flushUnchecked(ctx *runtime.Context) {
 	if g.cfg.ShownDirectly != nil {
 		g.reads.shown = max(g.reads.shown, g.cfg.ShownDirectly())
 	}
-	if g.reads.shown == 0 && g.master == nil || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter {
+	if g.reads.shown == 0 && g.master == nil || ctx.Now().Sub(g.reads.lostAt) < uncheckedAfter.Get(ctx) {
 		return
 	}
 	var items, kept []*read
 	for _, r := range g.reads.waiting {
-		if r.checked || len(items) == maxReadsBatch {
+		if r.checked || len(items) == maxReadsBatch.Get(ctx) {
 			kept = append(kept, r)
 		} else {
 			items = append(items, r)
@@ -313,7 +306,7 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 
 // sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
-	g.requeueIf(func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout })
+	g.requeueIf(func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout.Get(ctx) })
 	kept := g.reads.waiting[:0:0]
 	for _, r := range g.reads.waiting {
 		if now.After(r.deadline) {

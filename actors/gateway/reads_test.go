@@ -36,7 +36,7 @@ func TestReads_WithoutAMasterAreNoOlderThanAnyEarlierReply(t *testing.T) {
 	for _, step := range []struct{ direct, want uint64 }{{10, 10}, {10, 11}, {20, 20}} {
 		direct = step.direct
 		send(&messages.Stat{Header: &messages.Header{}, Tenant: "t", Path: "/a"})
-		r.world.Run(3 * uncheckedAfter)
+		r.world.Run(3 * uncheckedAfter.Default)
 		require.Equal(t, step.want, asked, "it may go back in time")
 	}
 }

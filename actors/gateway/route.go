@@ -2,17 +2,9 @@ package gateway
 
 import (
 	"slices"
-	"time"
 
 	"tiercel/actors/runtime"
 	"tiercel/messages"
-)
-
-const (
-	// localTimeout is how long reads wait for the local catalog before the master's is asked.
-	localTimeout = 50 * time.Millisecond
-	// probeEvery is the least time between two probes of a local catalog that has failed to answer.
-	probeEvery = time.Second
 )
 
 // localDue is the timeout of a lookup in the local catalog.
@@ -30,7 +22,7 @@ func (g *Gateway) route(ctx *runtime.Context, b *readBatch, term uint64) {
 	default:
 		g.askMaster(ctx, b)
 		if !g.now.Before(g.reads.probeAt) {
-			g.reads.probeAt = g.now.Add(probeEvery)
+			g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
 			g.nextID++
 			g.askLocal(ctx, &readBatch{id: g.nextID, index: b.index}) // a batch without reads is a probe
 		}
@@ -46,7 +38,7 @@ func (g *Gateway) askMaster(ctx *runtime.Context, b *readBatch) {
 }
 
 func (g *Gateway) askLocal(ctx *runtime.Context, b *readBatch) {
-	b.local = ctx.After(localTimeout, localDue{b.id})
+	b.local = ctx.After(localTimeout.Get(ctx), localDue{b.id})
 	g.lookup(ctx, b, ctx.Runtime().Local(messages.CatalogPath), g.master.Cluster)
 }
 
@@ -58,7 +50,7 @@ func (g *Gateway) onLocalFailed(ctx *runtime.Context, id uint64) {
 	}
 	b.local.Stop()
 	delete(g.reads.lookups, id)
-	g.reads.probeAt = g.now.Add(probeEvery)
+	g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
 	if len(b.items) > 0 {
 		g.nextID++ // a late refusal of the local catalog must not pass for the master's answer
 		g.askMaster(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master, index: b.index})

@@ -24,7 +24,7 @@ func TestLog_ASnapshotThatIsBeingInstalledIsNotGivenUp(t *testing.T) {
 			old[m] = func() { m.restoreDisk(disk) }
 		}
 		r.world.Isolate(lagging.node.ID())
-		r.world.Run(retainFor)
+		r.world.Run(retainFor.Default)
 		for range 2 { // the second snapshot truncates the log
 			r.commands(20)
 			r.world.Run(time.Second)

@@ -26,23 +26,23 @@ type batch struct {
 	bytes int
 }
 
-func (w *window) full() bool { return w.bytes >= deliverWindowBytes }
+func (w *window) full(ctx *runtime.Context) bool { return w.bytes >= deliverWindowBytes.Get(ctx) }
 
 // updateWindow releases the batches that the catalog has applied.
-func (l *Log) updateWindow() {
+func (l *Log) updateWindow(ctx *runtime.Context) {
 	w := &l.window
 	for len(w.batches) > 0 && w.batches[0].last <= l.applied {
 		w.bytes -= w.batches[0].bytes
 		w.batches = w.batches[1:]
 	}
-	w.overrun = w.full() || w.overrun && l.delivered < l.committed
+	w.overrun = w.full(ctx) || w.overrun && l.delivered < l.committed
 }
 
 // deliver sends the catalog the entries that follow l.delivered, in bounded batches, until the window is full.
 func (l *Log) deliver(ctx *runtime.Context, entries []*messages.LogEntry) {
-	for len(entries) > 0 && !l.window.full() {
+	for len(entries) > 0 && !l.window.full(ctx) {
 		n, bytes := 0, 0
-		for ; n < len(entries) && bytes < deliverChunkBytes; n++ {
+		for ; n < len(entries) && bytes < deliverChunkBytes.Get(ctx); n++ {
 			bytes += len(entries[n].Data) + entryMemoryBytes
 		}
 		l.delivered = entries[n-1].Index
@@ -89,13 +89,15 @@ type entriesRead struct {
 // deliverFromDisk sends a catalog that is behind, for example after a restart, the entries from the write-ahead log, in
 // bounded pieces.
 func (l *Log) deliverFromDisk(ctx *runtime.Context) {
-	if !l.attached || l.reading || l.node == nil || l.delivered >= l.committed || l.window.full() || l.install != nil {
+	if !l.attached || l.reading || l.node == nil || l.delivered >= l.committed || l.window.full(ctx) ||
+		l.install != nil {
 		return
 	}
-	w, from, to := l.wal, l.delivered+1, min(l.committed, l.delivered+chunkEntries)+1
+	most := deliverChunkBytes.Get(ctx)
+	w, from, to := l.wal, l.delivered+1, min(l.committed, l.delivered+chunkEntries.Get(ctx))+1
 	l.reading = true
 	ctx.Offload(func() any {
-		entries, err := w.Entries(from, min(to, w.Last()+1), deliverChunkBytes)
+		entries, err := w.Entries(from, min(to, w.Last()+1), most)
 		return &entriesRead{from: from, entries: entries, err: err}
 	})
 }

@@ -3,7 +3,6 @@ package raftlog
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -15,11 +14,8 @@ import (
 
 // Limits for followers that are behind the entries in memory.
 const (
-	maxPieces    = 8  // in memory; a follower needs one at a time
-	pieceDivisor = 16 // a piece has this fraction of Config.MemoryBytes
-	// The leader keeps entries for a follower that it has heard within retainFor, up to retainDistances times the
-	// distance between two snapshots.
-	retainFor       = 10 * time.Second
+	maxPieces       = 8  // in memory; a follower needs one at a time
+	pieceDivisor    = 16 // a piece has this fraction of Config.MemoryBytes
 	retainDistances = 4
 )
 
@@ -41,7 +37,7 @@ func (l *Log) prefetch(ctx *runtime.Context) {
 	case len(s.missed) > 0:
 		l.prefetching = true
 		from, bytes := s.missed[0], l.cfg.MemoryBytes/pieceDivisor
-		to := min(s.firstInMemory(), from+chunkEntries)
+		to := min(s.firstInMemory(), from+chunkEntries.Get(ctx))
 		ctx.Offload(func() any {
 			entries, err := w.Entries(from, to, bytes)
 			m := &prefetched{from: from, err: err}
@@ -96,7 +92,7 @@ func (l *Log) retainForFollowers(ctx *runtime.Context, below uint64) uint64 {
 	}
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		has := max(p.Match, l.peers.fetching[id])
-		if has < below && has+1 >= l.wal.First() && ctx.Now().Sub(l.peers.lastSeen[id]) < retainFor &&
+		if has < below && has+1 >= l.wal.First() && ctx.Now().Sub(l.peers.lastSeen[id]) < retainFor.Get(ctx) &&
 			l.wal.BytesAfter(has) <= retainDistances*l.snapshotEvery() {
 			below = has
 		}

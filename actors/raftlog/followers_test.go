@@ -104,7 +104,7 @@ func TestLog_KeepsTheEntriesAfterASnapshotThatAFollowerIsFetching(t *testing.T) 
 			for range c.snapshots {
 				r.commands(30)
 				m.takeSnapshot()
-				r.world.Run(retainFor) // the leader offers its newest snapshot meanwhile
+				r.world.Run(retainFor.Default) // the leader offers its newest snapshot meanwhile
 			}
 			r.commands(1)
 			m.takeSnapshot()

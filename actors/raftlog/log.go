@@ -43,11 +43,6 @@ type Config struct {
 const (
 	maxHeldReads        = 4096
 	maxUncommittedBytes = 64 << 20
-	maxMessageBytes     = 256 << 10 // of entries in one Raft message
-	maxInflight         = 64        // Raft messages to one follower without an answer
-	deliverChunkBytes   = 4 << 20
-	deliverWindowBytes  = 16 << 20 // of entries handed to the catalog and not yet applied
-	chunkEntries        = 1 << 13  // in one read from the write-ahead log
 	fullDiskRetry       = 250 * time.Millisecond
 )
 

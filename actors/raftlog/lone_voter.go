@@ -60,7 +60,7 @@ func (l *Log) sendMissing(ctx *runtime.Context, req, reply *messages.RaftMessage
 	}
 	kind, term := raftpb.MessageType_MsgApp, max(reply.Term, req.Term)
 	m := &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &req.From, Term: &term}
-	entries, err := l.storage.Entries(req.Last+1, reply.Last+1, maxMessageBytes)
+	entries, err := l.storage.Entries(req.Last+1, reply.Last+1, maxMessageBytes.Get(ctx))
 	if err == nil && len(entries) == 0 {
 		return // they will have been read when the voter asks again
 	}

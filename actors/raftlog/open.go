@@ -194,7 +194,7 @@ func resetAfter(w *wal.Log, snapshot, term uint64) error {
 // read computes the voters at base, and keeps the entries after base. It reads the log in bounded pieces.
 func (b *startState) read(w *wal.Log, t logconf.Takeover) (err error) {
 	for lo := b.loaded.Applied + 1; lo <= w.Last(); {
-		part, err := w.Entries(lo, w.Last()+1, deliverChunkBytes)
+		part, err := w.Entries(lo, w.Last()+1, deliverChunkBytes.Default)
 		if err != nil {
 			return err
 		}
@@ -263,9 +263,9 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 	var err error
 	l.node, err = raft.NewRawNode(&raft.Config{
 		ID: l.cfg.RaftID, ElectionTick: l.cfg.ElectionTicks, HeartbeatTick: l.cfg.HeartbeatTicks,
-		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes,
+		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes.Get(ctx),
 		MaxCommittedSizePerReady:  maxUncommittedBytes, // more than one Ready appends, so that storage.trim keeps up
-		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight, CheckQuorum: true, PreVote: true,
+		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight.Get(ctx), CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger{ctx.Log()},
 	})
 	if err != nil {

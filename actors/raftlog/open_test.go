@@ -104,7 +104,7 @@ func TestLog_OnlyALongReplayReportsItsProgress(t *testing.T) {
 	}
 	r := newRig(t, 1, 1, 1)
 	m := r.leader()
-	for range 3 * deliverChunkBytes / model.MaxCommandBytes {
+	for range 3 * deliverChunkBytes.Default / model.MaxCommandBytes {
 		m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
 	}
 	last := r.command()
@@ -125,7 +125,7 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 	large := &messages.Command{Kind: &messages.Command_DeleteFile{
 		DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)},
 	}}
-	const window = deliverWindowBytes / model.MaxCommandBytes
+	const window = deliverWindowBytes.Default / model.MaxCommandBytes
 	r := newRig(t, 1, 2, 2)
 	r.proposeMany(1)
 	m := r.leader()
@@ -139,7 +139,7 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 		})
 		r.world.Run(2 * time.Second)
 	}
-	assert.Less(t, m.now.applied-before, uint64(window+deliverChunkBytes/model.MaxCommandBytes),
+	assert.Less(t, m.now.applied-before, uint64(window+deliverChunkBytes.Default/model.MaxCommandBytes),
 		"entries pile up in the catalog's mailbox")
 	refusal, _ := answerLeader[*messages.ProposeReply](m)
 	assert.Equal(t, string(model.CodeOverloaded), refusal.GetError().GetCode(), "proposals are not refused")

@@ -14,9 +14,6 @@ import (
 	"tiercel/store/datadir"
 )
 
-// maxFrameBytes limits the Raft messages in one RaftMessages. The largest entry fits.
-const maxFrameBytes = 700 << 10
-
 // peers are the other members of the group, by Raft id.
 type peers struct {
 	nodes    map[uint64]model.NodeID
@@ -75,7 +72,7 @@ func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
 			continue
 		}
 		f := frames[to]
-		if f == nil || f.bytes+len(data) > maxFrameBytes {
+		if f == nil || f.bytes+len(data) > maxFrameBytes.Get(ctx) {
 			if f == nil {
 				order = append(order, to)
 			} else {

@@ -59,7 +59,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		}
 	}
 	l.persist(ctx)
-	l.updateWindow()
+	l.updateWindow(ctx)
 	l.deliverFromDisk(ctx)
 	l.prefetch(ctx)
 	l.maybeSnapshot(ctx)

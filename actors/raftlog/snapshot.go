@@ -3,7 +3,6 @@ package raftlog
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -164,11 +163,6 @@ func (l *Log) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 	l.node.ReportSnapshot(to, status)
 }
 
-// snapshotTimeout is how long a leader waits for a follower to confirm a snapshot before Raft probes it again: the
-// reply may be lost, or the follower may have been restarted. A follower that is still fetching ignores a second
-// reference.
-const snapshotTimeout = 5 * time.Second
-
 // watchSnapshots makes Raft probe the followers that have not confirmed a snapshot in time.
 func (l *Log) watchSnapshots(ctx *runtime.Context) {
 	if len(l.peers.sent) == 0 {
@@ -182,7 +176,7 @@ func (l *Log) watchSnapshots(ctx *runtime.Context) {
 		switch {
 		case !waiting[id]:
 			delete(l.peers.sent, id)
-		case ctx.Now().Sub(l.peers.sent[id]) > snapshotTimeout:
+		case ctx.Now().Sub(l.peers.sent[id]) > snapshotTimeout.Get(ctx):
 			l.reportSnapshot(id, raft.SnapshotFailure)
 		}
 	}

@@ -101,7 +101,7 @@ func TestLog_ACatalogThatRestartsAgainAndAgainIsFedFromItsBeginning(t *testing.T
 	for seed := range uint64(4) {
 		r := newRig(t, seed, 1, 1)
 		m := r.leader()
-		for range 3 * deliverChunkBytes / model.MaxCommandBytes {
+		for range 3 * deliverChunkBytes.Default / model.MaxCommandBytes {
 			m.ask(&messages.Propose{Header: &messages.Header{}, Commands: []*messages.Command{{Kind: large}}})
 		}
 		r.command()

@@ -17,6 +17,8 @@ type Host interface {
 	System() *actor.ActorSystem
 	// Rand is a random number, seeded in simulation.
 	Rand() uint64
+	// Knob returns the value of a Knob: usual, or in simulation perhaps less, down to least.
+	Knob(name string, usual, least int64) int64
 	// StartTimer calls fire once after d on the node's clock; cancel prevents it if it has not started, and is
 	// idempotent.
 	StartTimer(d time.Duration, fire func()) (cancel func())

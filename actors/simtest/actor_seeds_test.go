@@ -21,7 +21,7 @@ func TestActorSeeds(t *testing.T) {
 		p := cluster(seed)
 		p.Nodes, p.Faults, p.FaultCount = 3+int(seed%3), append(slices.Repeat(crashes, 16), jobs...), 13
 		out := Run(p)
-		require.Empty(t, out.Violations)
+		require.Empty(t, out.Violations, "knobs: %v", out.Knobs)
 		return out.Fired
 	})
 	if sum.seeds >= 100 {
@@ -35,6 +35,7 @@ func TestLinkActorSeeds(t *testing.T) {
 	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		w := newTwoSites(t, linkParams{
 			seed: seed, twoWay: seed%2 == 0, releases: seed%3 == 0, faulty: true, storedIndex: usesStoredIndex(seed),
+			knobs: seedKnobs(),
 		})
 		w.wan.delay = w.a.duration(time.Millisecond, 80*time.Millisecond)
 		w.addLink()

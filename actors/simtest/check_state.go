@@ -16,6 +16,9 @@ type watched struct {
 	hashes  map[at][]byte          // state by generation of the node and applied index
 	missed  map[string]uint64      // newest transition checked, by node
 	copies  copiesWatch
+	streams map[stream]*streamWatch
+
+	acknowledged uint64 // newest log index whose outcome a master has sent
 }
 
 // at is a position in the log. After a manual takeover, the same index can exist in two generations.
@@ -24,12 +27,15 @@ type at struct{ generation, index uint64 }
 func newWatched() watched {
 	return watched{
 		masters: make(map[model.Epoch]string), hashes: make(map[at][]byte), missed: make(map[string]uint64),
-		copies: copiesWatch{seen: make(map[uint64]bool)},
+		copies: copiesWatch{seen: make(map[uint64]bool)}, streams: make(map[stream]*streamWatch),
 	}
 }
 
 // keepWatch checks every catalog and every worker's epoch in short intervals.
 func (s *story) keepWatch() {
+	if s.params.Knobs != nil {
+		return // the observer checks after each batch of entries
+	}
 	s.world.At(7*time.Millisecond, func() {
 		for _, h := range s.currentHosts() {
 			if h.node.Up() {

@@ -127,7 +127,7 @@ func (c *client) preparePut(s *step, draw int) {
 	in := &s.op.in
 	in.kind = opPut
 	in.value = fmt.Sprintf("c%d.%d", c.number, c.left)
-	s.content = blob(in.value, 1+c.random.IntN(maxBlobBytes))
+	s.content = blob(in.value, c.blobBytes(*in))
 	switch {
 	case draw < 56:
 		in.mustNotExist = true
@@ -137,7 +137,7 @@ func (c *client) preparePut(s *step, draw int) {
 		s.keyed = in.value
 	case draw < 82:
 		for n := 2 + c.random.IntN(6); n > 0; n-- {
-			s.parts = append(s.parts, blob(fmt.Sprintf("%s/%d", in.value, n), 1+c.random.IntN(maxBlobBytes)))
+			s.parts = append(s.parts, blob(fmt.Sprintf("%s/%d", in.value, n), c.blobBytes(*in)))
 		}
 		s.content = slices.Concat(s.parts...)
 	}
@@ -350,7 +350,7 @@ func (c *client) finish(ctx *runtime.Context, out output) {
 		c.story.record(s.op)
 	}
 	c.now = nil
-	ctx.After(time.Duration(c.random.Int64N(int64(80*time.Millisecond))), nextDue{})
+	ctx.After(c.thinkTime(), nextDue{})
 }
 
 type againDue struct{}

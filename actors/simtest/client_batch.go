@@ -19,7 +19,7 @@ func (c *client) prepareBatch(s *step) {
 			kind: opPut, group: group, path: c.random.IntN(len(groups[group].paths)),
 			value: fmt.Sprintf("c%d.%d.%d", c.number, c.left, n),
 		}
-		content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
+		content := blob(in.value, c.blobBytes(in))
 		s.items = append(s.items, operation{client: c.number, in: in})
 		s.puts = append(s.puts, &messages.Put{Body: content, File: c.newFile(in, content)})
 	}

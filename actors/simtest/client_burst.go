@@ -37,7 +37,7 @@ func (c *client) prepareBurst(s *step) {
 			})
 		} else {
 			in.kind, in.value = opPut, fmt.Sprintf("c%d.%d/%d", c.number, c.left, place)
-			content := blob(in.value, 1+c.random.IntN(maxBlobBytes))
+			content := blob(in.value, c.blobBytes(in))
 			s.burst.requests = append(s.burst.requests, &messages.Put{
 				Header: &messages.Header{}, Body: content, File: c.newFile(in, content),
 			})

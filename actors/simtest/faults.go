@@ -302,13 +302,19 @@ func (s *story) schedule(random *rand.Rand, horizon time.Duration) {
 		if n == 0 { // the first fault rotates with the seed, so that consecutive seeds cover all kinds
 			f = allowed[s.params.Seed%uint64(len(allowed))]
 		}
-		s.world.At(time.Duration(random.Int64N(int64(horizon))), func() {
+		after := time.Duration(random.Int64N(int64(horizon)))
+		s.faultTimes = append(s.faultTimes, s.world.Elapsed()+after)
+		s.world.At(after, func() {
 			if s.faultsEnded || s.world.Elapsed() < s.noFaultsUntil {
 				return
 			}
 			s.count(f.Name)
 			f.do(s)
 		})
+	}
+	slices.Sort(s.faultTimes)
+	if s.params.Knobs != nil && s.params.FaultCount > 0 && random.IntN(2) == 0 {
+		s.delayOneKind([]*host{s.masterOrAny(), s.anyHost()}[random.IntN(2)], 4*time.Second, horizon)
 	}
 }
 

@@ -85,6 +85,9 @@ func (h *host) boot(rt runtime.Runtime) error {
 	}
 	h.data = data
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
+	if h.story.params.Knobs != nil {
+		sim.Observe(rt, newObserver(h))
+	}
 	_, err = actors.Start(rt, data, h.options(rt))
 	if err == nil && h.story.booted != nil {
 		return h.story.booted(h, rt)
@@ -153,6 +156,7 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.tune != nil {
 		h.tune(&opt)
 	}
+	h.story.varyOptions(&opt)
 	return opt
 }
 

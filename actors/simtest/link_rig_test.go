@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -36,9 +37,10 @@ type linkParams struct {
 	twoWay bool
 	limit  uint64 // bytes per second
 
-	releases    bool // modelDir is linked, too
-	faulty      bool // clients and faults are random
-	storedIndex bool // see Params.StoredIndex
+	releases    bool           // modelDir is linked, too
+	faulty      bool           // clients and faults are random
+	knobs       *regexp.Regexp // see Params.Knobs
+	storedIndex bool           // see Params.StoredIndex
 }
 
 // twoSites is two clusters in one world. The link is added in a, which therefore drives it.
@@ -88,9 +90,10 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 		nodes := max(1, p.nodes[i])
 		s.story = newStory(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(), ArchiveEvery: time.Second,
-			StoredIndex: p.storedIndex,
+			StoredIndex: p.storedIndex, Knobs: p.knobs,
 		})
 		t.Cleanup(s.closeIndexes)
+		s.logKnobs(t)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.booted, s.limited = s.name+"-", 1000*i, s.boot, false
 		s.both, s.other, s.nodes, s.due = w, w.sites()[1-i], map[*host]*siteNode{}, map[*edit]string{}

@@ -66,6 +66,7 @@ func newProbeWith(t *testing.T, params Params, boot func(*probe)) *probe {
 	t.Cleanup(sim.DeterministicRand(params.Seed))
 	s := newStory(params)
 	t.Cleanup(s.closeIndexes)
+	s.logKnobs(t)
 	p := &probe{t: t, story: s}
 	boot(p)
 	s.keepWatch()

@@ -39,7 +39,7 @@ func newReleaseSeed(t *testing.T, seed uint64) *releaseSeed {
 	on := combination{
 		spaceParams: spaceParams{
 			seed: seed, nodes: [...]int{1, 3}[random.IntN(2)], disk: largeDisk, dirs: []*directory{dir},
-			upgrade: oneIn(4), backupKeep: time.Minute, storedIndex: usesStoredIndex(seed),
+			upgrade: oneIn(4), backupKeep: time.Minute, storedIndex: usesStoredIndex(seed), knobs: seedKnobs(),
 		},
 		faults: !oneIn(4), powerLoss: oneIn(2), wrongClocks: oneIn(4),
 	}

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"regexp"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ func storm(seed uint64) Params {
 	return Params{
 		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
 		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
-		StoredIndex: usesStoredIndex(seed),
+		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
 	}
 }
 
@@ -24,7 +25,7 @@ func storm(seed uint64) Params {
 func TestSeeds(t *testing.T) {
 	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		a := Run(storm(seed))
-		require.Empty(t, a.Violations)
+		require.Empty(t, a.Violations, "knobs: %v", a.Knobs)
 		b := Run(storm(seed))
 		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces")
 		return a.Fired
@@ -63,16 +64,16 @@ func cluster(seed uint64) Params {
 		nodes = 20
 	}
 	return Params{
-		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 25,
+		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 40,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
-		StoredIndex: usesStoredIndex(seed),
+		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
 	}
 }
 
 func TestClusterSeeds(t *testing.T) {
 	sum := playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
 		a := Run(cluster(seed))
-		require.Empty(t, a.Violations)
+		require.Empty(t, a.Violations, "knobs: %v", a.Knobs)
 		b := Run(cluster(seed))
 		require.Equal(t, a.Hash, b.Hash, "the same seed gave two traces")
 		return a.Fired
@@ -83,6 +84,18 @@ func TestClusterSeeds(t *testing.T) {
 		assert.NotZero(t, sum.fired["worker becomes DECOMMISSIONED"], "no worker was ever gone for long")
 	}
 	allFired(t, faults, sum)
+}
+
+// seedKnobs matches all knobs. To find those that a failure needs, narrow them down with TIERCEL_KNOBS.
+func seedKnobs() *regexp.Regexp { return regexp.MustCompile(os.Getenv("TIERCEL_KNOBS")) }
+
+// logKnobs makes a failed test list the knobs that its seed has varied.
+func (s *story) logKnobs(t *testing.T) {
+	t.Cleanup(func() {
+		if varied := s.world.VariedKnobs(); t.Failed() && varied != nil {
+			t.Log("knobs:", varied)
+		}
+	})
 }
 
 // replayLog shows what the actors log when TIERCEL_LOG is set.

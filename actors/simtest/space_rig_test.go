@@ -3,6 +3,7 @@ package simtest
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"testing"
 	"time"
@@ -48,7 +49,8 @@ type spaceParams struct {
 	upgrade    bool          // the nodes begin with an older program
 	backupKeep time.Duration // the setting backup.keep_seconds
 
-	storedIndex bool // see Params.StoredIndex
+	knobs       *regexp.Regexp // see Params.Knobs
+	storedIndex bool           // see Params.StoredIndex
 }
 
 // spaceWorld is a cluster (site a) with the reference model of its files. Site b has nodes only if there is a link.
@@ -83,9 +85,10 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 		nodes := [2]int{p.nodes, 1}[i]
 		s.story = newStory(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(),
-			StoredIndex: p.storedIndex,
+			StoredIndex: p.storedIndex, Knobs: p.knobs,
 		})
 		t.Cleanup(s.closeIndexes)
+		s.logKnobs(t)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.limited = s.name+"-", 1000*i, false
 		s.both, s.other, s.nodes = w.twoSites, w.sites()[1-i], map[*host]*siteNode{}

@@ -125,6 +125,10 @@ var spaceFaults = []struct {
 		return 7 * time.Second
 	}},
 	{"master cut off", func(s *spaceSeed) time.Duration { s.a.cutOff(s.a.masterOrAny()); return 10 * time.Second }},
+	{"one kind of message delayed", func(s *spaceSeed) time.Duration {
+		s.a.delayOneKind(s.a.anyHost(), 3*time.Second, 6*time.Second)
+		return 10 * time.Second
+	}},
 	{"link cut", func(s *spaceSeed) time.Duration {
 		s.a.raise(&s.wan.cuts, s.a.duration(time.Second, 6*time.Second))
 		return 0

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"time"
 
@@ -23,6 +24,9 @@ type Params struct {
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
+	// Knobs matches the names of the limits that the seed may vary (runtime.Knob). It also turns on the checks of each
+	// action (observer.go). nil is for scripted stories, which rely on the usual limits and may forge messages.
+	Knobs *regexp.Regexp
 	// StoredIndex gives every second node, from the first on, an index on Pebble.
 	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.
@@ -47,6 +51,7 @@ type Outcome struct {
 	History    []operation
 	Fired      map[string]int
 	Violations []string
+	Knobs      []string // "name=value" of those that were varied
 }
 
 // story is one run: nodes, their clients and what they saw.
@@ -66,6 +71,7 @@ type story struct {
 	bad           []string
 	seen          map[string]bool // violations reported already
 	working       int
+	faultTimes    []time.Duration   // of the scheduled faults, ascending
 	faultsEnded   bool              // no more faults
 	noFaultsUntil time.Duration     // no faults until then: a voter has lost log entries
 	powerCut      bool              // unsynced data may be gone: tier 3 may have lost some
@@ -109,7 +115,7 @@ func Run(p Params) Outcome {
 	s.converge()
 	return Outcome{
 		Hash: s.world.TraceHash(), Events: s.world.Events(), Elapsed: s.world.Elapsed(),
-		History: s.history, Fired: s.fired, Violations: s.bad,
+		History: s.history, Fired: s.fired, Violations: s.bad, Knobs: s.world.VariedKnobs(),
 	}
 }
 
@@ -124,7 +130,7 @@ func newStory(p Params) *story {
 	if p.Log != nil {
 		log = p.Log.Handler()
 	}
-	s.world = sim.NewWorld(p.Seed, sim.Options{Log: slog.New(panics{log, s})})
+	s.world = sim.NewWorld(p.Seed, sim.Options{Log: slog.New(panics{log, s}), Knobs: p.Knobs})
 	s.limited = p.Seed%2 == 0
 	s.batches = p.Seed%3 == 0
 	s.pipelined = p.Seed%3 != 0
@@ -216,6 +222,7 @@ func (s *story) heal() {
 	s.setChaos(sim.Chaos{})
 	s.world.HealAll()
 	for _, h := range s.currentHosts() {
+		h.node.DelayMessages(nil)
 		h.node.SetClockRate(1)
 		h.node.SetWallClock(0)
 		h.node.FS().CrashAfter(0, nil)

@@ -33,7 +33,7 @@ func (w *Worker) requestBandwidth(ctx *runtime.Context, s *settling) {
 	ctx.Request(ctx.Runtime().PeerAt(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.bytes, Volume: s.req.Volume,
 	})
-	ctx.After(grantTimeout, settleDue{s.req.Volume, s.requestID})
+	ctx.After(grantTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
 
 func (w *Worker) onBandwidthSilent(ctx *runtime.Context, s *settling) {

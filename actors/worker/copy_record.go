@@ -10,14 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of the records that a worker copies for compaction. They are twice the master's window, because the master may
-// abandon an order before it ends here.
-const (
-	maxRecordCopies    = 128
-	maxRecordCopyBytes = 128 << 20
-	// recordStepTimeout frees the place of an order whose source or primary does not reply.
-	recordStepTimeout = 10 * time.Second
-)
+const maxRecordCopyBytes = 128 << 20
 
 // recordCopy is a CopyRecord order in progress.
 type recordCopy struct {
@@ -33,13 +26,13 @@ type recordDue struct{ number uint64 }
 // copyRecord starts to read a record from its source, which may be this worker. The source verifies the checksums.
 func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.CopyRecord) {
 	bytes := m.Extent.GetBodyBytes()
-	if len(w.records) >= maxRecordCopies || bytes > maxRecordCopyBytes-w.recordBytes {
+	if len(w.records) >= maxRecordCopies.Get(ctx) || bytes > maxRecordCopyBytes-w.recordBytes {
 		w.refuse(ctx, order{from: to, m: m}, model.Errorf(model.CodeOverloaded, "copy record",
 			"%d records with %d bytes are being copied", len(w.records), w.recordBytes))
 		return
 	}
 	number := ctx.Rand() // replies to requests from before a restart may still arrive
-	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout)
+	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout.Get(ctx))
 	w.records[number] = &recordCopy{to: to, req: m, timer: ctx.After(timeout, recordDue{number})}
 	w.recordBytes += bytes
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Source), w.cfg.Path), &messages.ReadExtent{
@@ -71,7 +64,7 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 		item.Tenant, item.Path, item.Part = r.Tenant, r.Path, r.Part
 	}
 	c.timer.Stop()
-	c.read, c.timer = true, ctx.After(recordStepTimeout, recordDue{number})
+	c.read, c.timer = true, ctx.After(recordStepTimeout.Get(ctx), recordDue{number})
 	primary := ctx.Runtime().Local(w.cfg.Path + "/" + stream{m.Volume, m.Generation}.name())
 	ctx.RequestBulk(primary, &messages.AppendRecords{
 		Header: &messages.Header{Request: number}, Volume: m.Volume, Generation: m.Generation,

@@ -59,7 +59,7 @@ func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
 }
 
 func TestCopyRecord_LimitsItsOrdersAndReportsASilentSource(t *testing.T) {
-	for _, c := range []struct{ bytes, fit uint64 }{{1, maxRecordCopies}, {maxRecordCopyBytes / 4, 4}} {
+	for _, c := range []struct{ bytes, fit uint64 }{{1, maxRecordCopies.Default}, {maxRecordCopyBytes / 4, 4}} {
 		r := newRig(t, 3)
 		e := &messages.Extent{BodyBytes: c.bytes}
 		for range 2 { // the timeouts free all places
@@ -82,7 +82,7 @@ func TestCopyRecord_EndsWhateverBudgetTheOrderNames(t *testing.T) {
 	order := r.copying(&messages.Extent{BodyBytes: maxRecordCopyBytes}, "m")
 	order.Header.BudgetMs = time.Hour.Milliseconds()
 	r.send(workerPath, order)
-	r.world.Run(recordStepTimeout + time.Second)
+	r.world.Run(recordStepTimeout.Default + time.Second)
 	reply, _ := answerTo[*messages.CopyRecordReply](r, order.Header.Request)
 	assert.True(t, reply.GetUnread(), "the order still blocks all others")
 }

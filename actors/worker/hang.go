@@ -69,7 +69,7 @@ func (w *Worker) atDisk(ctx *runtime.Context, work func() any) {
 	number := w.atWork.begin(ctx.Now())
 	if !w.diskTimerSet {
 		w.diskTimerSet = true
-		ctx.After(checkEvery, diskDue{})
+		ctx.After(checkEvery.Get(ctx), diskDue{})
 	}
 	ctx.Offload(func() any { return &fromDisk{number, work()} })
 }
@@ -89,7 +89,7 @@ func (w *Worker) onDiskDue(ctx *runtime.Context) {
 	if !w.diskTimerSet {
 		return
 	}
-	ctx.After(checkEvery, diskDue{})
+	ctx.After(checkEvery.Get(ctx), diskDue{})
 	if ctx.Now().Sub(w.atWork.oldest(ctx.Now())) > workWaits*w.cfg.AppendTimeout {
 		w.diskHangs(ctx)
 	}

@@ -13,13 +13,6 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of one pipeline. Its queue is limited by the volumes, through maxLagBytes.
-const (
-	windowBytes    = 64 << 20  // unacknowledged, all volumes together
-	windowMessages = 256       // unacknowledged, of each volume
-	maxMergedBytes = 256 << 10 // of a message that merges queued batches
-)
-
 // pipeline is the actor that sends the batches of all primaries of this node to one peer, and forwards the peer's
 // acknowledgements to them. It decides nothing about durability, so it may lose its state at any time.
 type pipeline struct {
@@ -72,7 +65,7 @@ func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
 	p.flush(ctx)
 	if !p.checking {
 		p.checking = true
-		ctx.After(checkEvery, checkDue{})
+		ctx.After(checkEvery.Get(ctx), checkDue{})
 	}
 }
 
@@ -85,12 +78,12 @@ func (p *pipeline) flush(ctx *runtime.Context) {
 	for _, t := range p.flight {
 		inFlight[t.stream]++
 	}
-	for p.flightBytes < windowBytes {
-		i := slices.IndexFunc(p.queue, func(t *transfer) bool { return inFlight[t.stream] < windowMessages })
+	for p.flightBytes < windowBytes.Get(ctx) {
+		i := slices.IndexFunc(p.queue, func(t *transfer) bool { return inFlight[t.stream] < windowMessages.Get(ctx) })
 		if i < 0 {
 			return
 		}
-		t := p.dequeue(p.queue[i])
+		t := p.dequeue(p.queue[i], maxMergedBytes.Get(ctx))
 		p.flight, p.flightBytes = append(p.flight, t), p.flightBytes+t.end-t.offset
 		inFlight[t.stream]++
 		p.send(ctx, t.stream, t.records)
@@ -98,10 +91,10 @@ func (p *pipeline) flush(ctx *runtime.Context) {
 }
 
 // dequeue removes t from the queue, and merges it with the small batches that follow it in its stream.
-func (p *pipeline) dequeue(t *transfer) *transfer {
+func (p *pipeline) dequeue(t *transfer, mostBytes uint64) *transfer {
 	parts := [][]byte{t.records.Payload}
 	p.queue = slices.DeleteFunc(p.queue, func(next *transfer) bool {
-		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= maxMergedBytes
+		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= mostBytes
 		if merges {
 			parts, t.end = append(parts, next.records.Payload), next.end
 		}
@@ -187,6 +180,6 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 		}
 	}
 	if p.checking = len(streams) > 0; p.checking { // also after the last failure, to publish that no lag is left
-		ctx.After(checkEvery, checkDue{})
+		ctx.After(checkEvery.Get(ctx), checkDue{})
 	}
 }

@@ -162,14 +162,14 @@ func TestPipeline_ACrashThatLosesABatchStopsTheVolumeAndBlamesNoPeer(t *testing.
 }
 
 func TestPipeline_ASlowPeerFillsOnlyItsOwnWindowAndThenGetsMergedBatches(t *testing.T) {
-	const writes = windowMessages + 50
+	const writes = windowMessages.Default + 50
 	r := newPairRig(t, model.TierImportant, time.Minute)
 	r.openOn(r.addWorker("g"), 2, model.TierCritical)
 	r.follower.node.Pause(10 * time.Second)
 	for range writes {
 		require.Nil(t, r.write(1).Error)
 	}
-	assert.Equal(t, windowMessages, r.sent, "the window is not kept")
+	assert.Equal(t, windowMessages.Default, r.sent, "the window is not kept")
 
 	m, began := r.appending(1), r.world.Elapsed()
 	m.Volume = 2

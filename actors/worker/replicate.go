@@ -14,12 +14,6 @@ import (
 	"tiercel/store/volume"
 )
 
-// maxLagBytes limits how far a primary writes ahead of its slowest follower.
-const maxLagBytes = 32 << 20
-
-// checkEvery is how often disks and followers are checked for timeouts.
-const checkEvery = 250 * time.Millisecond
-
 // loneWaits multiplies the disk timeout of a volume with one member. Stopping such a volume helps only if the next one
 // is on another disk.
 const loneWaits = 4
@@ -87,7 +81,7 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 func (v *Volume) checkSoon(ctx *runtime.Context) {
 	if !v.checking {
 		v.checking = true
-		ctx.After(checkEvery, checkDue{})
+		ctx.After(checkEvery.Get(ctx), checkDue{})
 	}
 }
 

@@ -12,20 +12,16 @@ import (
 	"tiercel/store/volume"
 )
 
-// Limits of one page of a scan.
-const (
-	scanPageRecords = 256
-	scanPageBytes   = 16 << 20
-)
+const scanPageBytes = 16 << 20
 
 var errPageFull = errors.New("the page is full")
 
 // onScanVolume replies with one page of the records in a range of a copy.
 func (w *Worker) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
-	volumes := w.cfg.Volumes
+	volumes, records := w.cfg.Volumes, scanPageRecords.Get(ctx)
 	w.read(ctx, func() proto.Message {
 		r := &messages.ScanVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Below: m.Below}
-		if err := scan(volumes, m, r); !errors.Is(err, errPageFull) {
+		if err := scan(volumes, m, r, records); !errors.Is(err, errPageFull) {
 			r.Error = messages.FromError(err)
 		}
 		return r
@@ -33,7 +29,7 @@ func (w *Worker) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
 }
 
 // scan adds records to r. It reads their content, because a file needs its checksum.
-func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeReply) error {
+func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeReply, records int) error {
 	id, table := model.VolumeID(m.Volume), crc32.MakeTable(crc32.Castagnoli)
 	state, _ := volumes.State(id)
 	if state.End < m.Below && !m.SkipDamaged {
@@ -43,7 +39,7 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 		if at.Offset+at.RecordBytes > m.Below {
 			return errPageFull
 		}
-		if len(r.Records) == scanPageRecords || at.Offset > m.From+scanPageBytes {
+		if len(r.Records) == records || at.Offset > m.From+scanPageBytes {
 			r.Below = at.Offset
 			return errPageFull
 		}

@@ -14,9 +14,6 @@ import (
 	"tiercel/store/volume"
 )
 
-// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
-const maxSettling = 8
-
 // settling is the progress of settling one copy of a sealed volume. It waits for one event at a time: awaits is the
 // kind of event, and asked is its request number.
 type settling struct {
@@ -63,9 +60,9 @@ func (w *Worker) settleVolume(ctx *runtime.Context, to *actor.PID, m *messages.S
 			"volume %d is being settled as replica generation %d, which is newer than %d", m.Volume, s.req.ReplicaGen,
 			m.ReplicaGen)})
 		return
-	case s == nil && len(w.settling) >= maxSettling:
+	case s == nil && len(w.settling) >= maxSettling.Get(ctx):
 		w.settleReply(ctx, to, m.Header, &settled{req: m, err: model.Errorf(model.CodeOverloaded, "settle volume",
-			"%d copies are being settled; order it again later", maxSettling)})
+			"%d copies are being settled; order it again later", maxSettling.Get(ctx))})
 		return
 	}
 	if s != nil {
@@ -166,7 +163,7 @@ func (w *Worker) nextPiece(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.bytes = min(pace.Piece(w.settings.GetNodeBackgroundBytesPerSecond(), w.settings.GetBackgroundBytesPerSecond()),
-		s.req.SealedEnd-s.at())
+		s.req.SealedEnd-s.at(), maxPieceBytes.Get(ctx))
 	if s.req.Job == 0 {
 		w.takeTurn(ctx, s)
 		return
@@ -194,10 +191,8 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 
 // Timeouts for sources and for the master.
 const (
-	pieceTimeout = 2 * time.Second // plus the transfer time at slowLink
-	slowLink     = 1 << 20         // bytes per second
-	grantTimeout = 3 * time.Second // then the master is asked again
-	maxSilent    = 10
+	slowLink  = 1 << 20 // bytes per second
+	maxSilent = 10
 )
 
 // fetch asks a source for the piece that was granted.
@@ -210,7 +205,7 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 		Header: &messages.Header{Request: s.requestID}, Volume: s.req.Volume, Generation: s.req.Generation,
 		Offset: s.at(), Bytes: s.bytes,
 	})
-	timeout := pieceTimeout + time.Duration(s.bytes)*time.Second/slowLink
+	timeout := pieceTimeout.Get(ctx) + time.Duration(s.bytes)*time.Second/slowLink
 	ctx.After(timeout, settleDue{s.req.Volume, s.requestID})
 }
 

@@ -8,10 +8,6 @@ import (
 	"tiercel/messages"
 )
 
-// maxVerifying limits how many copies are verified for the master concurrently. Further orders are rejected as
-// overloaded.
-const maxVerifying = 8
-
 // verifyRequest is a VerifyCopy order and its sender.
 type verifyRequest struct {
 	to *actor.PID
@@ -34,9 +30,9 @@ func (w *Worker) verifyCopy(ctx *runtime.Context, to *actor.PID, m *messages.Ver
 		w.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
 			"an earlier copy of volume %d is being read; order it again later", m.Volume))
 		return
-	case len(w.verifying) >= maxVerifying:
+	case len(w.verifying) >= maxVerifying.Get(ctx):
 		w.verified(ctx, req, model.Errorf(model.CodeOverloaded, "verify copy",
-			"%d copies are being read; order it again later", maxVerifying))
+			"%d copies are being read; order it again later", maxVerifying.Get(ctx)))
 		return
 	}
 	c = &check{by: byOrder, volume: m.Volume, req: req}

@@ -12,14 +12,7 @@ import (
 	"tiercel/store/volume"
 )
 
-// Limits of one volume.
-const (
-	maxBatchBytes   = 16 << 20  // of one group commit
-	maxPendingBytes = 512 << 20 // waiting for the disk, all requesters together
-)
-
-// lazySync is how long an append of an unsynced tier may stay in memory only.
-const lazySync = time.Second
+const maxPendingBytes = 512 << 20 // waiting for the disk, all requesters together
 
 // Volume is the actor of one writable copy. The primary orders appends, writes all pending ones with one fsync, and
 // hands them to the pipelines at the same time. A batch never waits for a timer when the disk is idle.
@@ -168,11 +161,11 @@ func (v *Volume) stoppedError() error {
 
 // flush starts the next group commit with up to maxBatchBytes of pending appends, unless a follower is far behind.
 func (v *Volume) flush(ctx *runtime.Context) {
-	if v.busy || len(v.pending) == 0 || v.stopped != "" || v.lagBytes() > maxLagBytes {
+	if v.busy || len(v.pending) == 0 || v.stopped != "" || v.lagBytes() > maxLagBytes.Get(ctx) {
 		return
 	}
 	n, bytes := 0, 0
-	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].item.Body) <= maxBatchBytes) {
+	for n < len(v.pending) && (n == 0 || bytes+len(v.pending[n].item.Body) <= maxBatchBytes.Get(ctx)) {
 		bytes += len(v.pending[n].item.Body)
 		n++
 	}
@@ -302,7 +295,7 @@ func (v *Volume) scheduleLazySync(ctx *runtime.Context) {
 	v.dirty = true
 	if !v.syncTimer {
 		v.syncTimer = true
-		ctx.After(lazySync, lazySyncDue{})
+		ctx.After(lazySync.Get(ctx), lazySyncDue{})
 	}
 }
 

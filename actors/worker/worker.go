@@ -187,9 +187,6 @@ func (w *Worker) onCheck(ctx *runtime.Context, msg any) {
 	}
 }
 
-// reportPage bounds the volumes of one answer.
-const reportPage = 2000
-
 // reportVolumes replies with one page of the states of the local copies.
 func (w *Worker) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.ReportVolumes) {
 	reply := &messages.ReportVolumesReply{
@@ -205,7 +202,7 @@ func (w *Worker) reportVolumes(ctx *runtime.Context, to *actor.PID, m *messages.
 		if len(m.Volumes) > 0 && !wanted[id] || len(m.Volumes) == 0 && id <= m.After {
 			continue
 		}
-		if len(reply.Volumes) == reportPage {
+		if len(m.Volumes) == 0 && len(reply.Volumes) == reportPage.Get(ctx) {
 			reply.More = true
 			break
 		}

@@ -128,8 +128,8 @@ func (l *Ledger) add(tenant string, bytes int64) {
 func (l *Ledger) Reserved(tenant string) int64 { return l.reserved[tenant] }
 
 // Expire ends the holds whose lease has run out.
-func (l *Ledger) Expire(now time.Time) (ended int) {
-	return l.drop(func(_ Key, h hold) bool { return now.Sub(h.lastActive) >= Lease })
+func (l *Ledger) Expire(now time.Time, lease time.Duration) (ended int) {
+	return l.drop(func(_ Key, h hold) bool { return now.Sub(h.lastActive) >= lease })
 }
 
 // SessionGone ends the holds of a session that has ended.

@@ -124,8 +124,8 @@ func TestLedger_HoldsEndWithTheirSessionOrTheirLease(t *testing.T) {
 		Key: quota.Key{Session: 2, Write: 1}, Tenant: "a", MoreBytes: 10,
 	}, t0.Add(time.Minute))
 	require.NoError(t, err)
-	assert.Equal(t, 0, l.Expire(t0.Add(quota.Lease-1)))
-	assert.Equal(t, 1, l.Expire(t0.Add(quota.Lease)), "the one that was heard of since stays")
+	assert.Equal(t, 0, l.Expire(t0.Add(quota.Lease-1), quota.Lease))
+	assert.Equal(t, 1, l.Expire(t0.Add(quota.Lease), quota.Lease), "the one that was heard of since stays")
 	assert.EqualValues(t, 10, l.Reserved("a"))
 }
 

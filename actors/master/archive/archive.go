@@ -61,12 +61,6 @@ type task struct {
 	writes bool                                    // it has begun to write a file
 }
 
-// stepTimeout is the timeout of one step. After it, the task starts over.
-const stepTimeout = 15 * time.Second
-
-// maxRetires bounds the files that are deleted in one round.
-const maxRetires = 64
-
 type due struct{}
 
 // New makes the actor.
@@ -129,7 +123,7 @@ func (a *Archive) onDue(ctx *runtime.Context) {
 	a.Expire(ctx.Now())
 	a.sweepBackups(ctx)
 	for _, t := range a.tasks() {
-		if ctx.Now().Sub(t.since) > stepTimeout {
+		if ctx.Now().Sub(t.since) > stepTimeout.Get(ctx) {
 			a.fail(ctx, t, "it got no answer in time")
 		}
 	}
@@ -304,7 +298,7 @@ func (a *Archive) next(ctx *runtime.Context) {
 
 // retire deletes files that no recovery needs any more.
 func (a *Archive) retire(ctx *runtime.Context, items []rules.Item) {
-	for _, item := range items[:min(len(items), maxRetires)] {
+	for _, item := range items[:min(len(items), maxRetires.Get(ctx))] {
 		path := item.Path()
 		a.Propose(ctx, &messages.Command{Kind: &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{
 			Tenant: model.SystemTenant, Path: path,

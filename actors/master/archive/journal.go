@@ -10,13 +10,9 @@ import (
 	"tiercel/store/snapshot"
 )
 
-// Sizes of the journal.
-const (
-	segmentBytes = 3 << 20 // of entries in one segment, about
-	// worthBytes is the size from which entries are archived even if a recovery does not need them. Otherwise each
-	// round would read them again.
-	worthBytes = 1 << 20
-)
+// worthBytes is the size from which entries are archived even if a recovery does not need them. Otherwise each
+// round would read them again.
+const worthBytes = 1 << 20
 
 // readJournal asks for the entries after the journal's end.
 func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
@@ -28,7 +24,7 @@ func (a *Archive) readJournal(ctx *runtime.Context, journaled uint64) {
 // readLog requests entries for one segment.
 func (a *Archive) readLog(ctx *runtime.Context, from uint64, then func(*runtime.Context, *messages.ReadLogReply)) {
 	ctx.Request(ctx.Runtime().Local(messages.LogPath),
-		&messages.ReadLog{Header: await(a, ctx, a.task, then), From: from, Bytes: segmentBytes})
+		&messages.ReadLog{Header: await(a, ctx, a.task, then), From: from, Bytes: segmentBytes.Get(ctx)})
 }
 
 // onLogRead writes the entries as a journal segment, if they are worth archiving. at is the time of the request.

@@ -9,10 +9,6 @@ import (
 	"tiercel/messages"
 )
 
-// mergesPerListing is the number of merges after which the archive lists its files again, to find unreadable ones.
-// Merges postpone the checkpoint that would replace them.
-const mergesPerListing = 16
-
 // mergeJournal reads the entries of a run of segments from the log again, if a merge is due.
 func (a *Archive) mergeJournal(ctx *runtime.Context) {
 	run := a.plan().Merge
@@ -39,7 +35,7 @@ func (a *Archive) onRunRead(ctx *runtime.Context, m *messages.ReadLogReply, run 
 		return
 	}
 	a.writeSegment(ctx, m.Entries[:run[len(run)-1].To-from+1], func(ctx *runtime.Context) {
-		if a.merges++; a.merges%mergesPerListing == 0 && a.listed {
+		if a.merges++; a.merges%mergesPerListing.Get(ctx) == 0 && a.listed {
 			a.list(ctx, "")
 		}
 	})

@@ -29,14 +29,14 @@ func TestCompactor_PlansForAPartOfALargeBacklogAndOverlooksNoVolume(t *testing.T
 	}
 	c := New(d.cfg)
 	d.Start("m", "compactor", func() runtime.Actor { return c })
-	d.World.Run(compactEvery + time.Second)
+	d.World.Run(compactEvery.Default + time.Second)
 	require.Len(t, c.space.Rows, volumes, "new rows are all planned for")
 	require.Empty(t, d.Logged, "no volume could take the content")
 
 	d.Status.Volumes, d.Status.Changes = []*messages.VolumeRow{open}, &messages.VolumeChanges{Continues: true}
 	planned := make(map[uint64]bool)
 	for range volumes/rules.Resumed + 1 {
-		d.World.Run(compactEvery)
+		d.World.Run(compactEvery.Default)
 		assert.LessOrEqual(t, len(c.space.Rows), rules.Candidates+rules.Resumed+1)
 		for _, row := range c.space.Rows {
 			planned[row.Id] = true

@@ -49,10 +49,8 @@ type Compactor struct {
 
 // Intervals of the compactor.
 const (
-	compactEvery = 2 * time.Second
 	compactShort = 500 * time.Millisecond // while a disk is short of space
 	compactBusy  = 250 * time.Millisecond // while a volume is being emptied
-	compactSteps = 5 * time.Second        // timeout of one step
 )
 
 type due struct{}
@@ -72,7 +70,7 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case *actor.Started:
 		c.next = c.Start(ctx)
-		ctx.After(compactEvery, due{})
+		ctx.After(compactEvery.Get(ctx), due{})
 	case due:
 		c.onCompactDue(ctx)
 	case *messages.LookupReply:
@@ -97,7 +95,7 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 
 // onCompactDue begins a round.
 func (c *Compactor) onCompactDue(ctx *runtime.Context) {
-	pause := compactEvery
+	pause := compactEvery.Get(ctx)
 	if slices.ContainsFunc(c.nodes, c.isShort) {
 		pause = compactShort
 	}
@@ -254,7 +252,7 @@ func (c *Compactor) deleteCopies(ctx *runtime.Context, row *messages.VolumeRow) 
 func (c *Compactor) once(
 	ctx *runtime.Context, volume uint64, what string, cmd *messages.Command, then func(*runtime.Context),
 ) {
-	if since, already := c.proposedAt[volume]; already && ctx.Now().Sub(since) < compactSteps {
+	if since, already := c.proposedAt[volume]; already && ctx.Now().Sub(since) < compactSteps.Get(ctx) {
 		return
 	}
 	c.proposedAt[volume] = ctx.Now()

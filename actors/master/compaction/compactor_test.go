@@ -227,29 +227,29 @@ func TestCompactor_MovesEverythingOnceEveryMemberHasItAndDropsTheVolume(t *testi
 
 func TestCompactor_OrdersThePrimaryOfTheTargetToCopy(t *testing.T) {
 	d := newDump(t, 1)
-	d.compact(2 * compactEvery)
+	d.compact(2 * compactEvery.Default)
 	assert.Equal(t, []string{"w-1"}, d.copiers)
 }
 
 func TestCompactor_DoesNotWaitForAFollowerThatWasFenced(t *testing.T) {
 	d := newDump(t, 3)
 	d.lagging, d.fenced = 1, true
-	d.compact(moveTimeout / 2)
+	d.compact(moveTimeout.Default / 2)
 	assert.True(t, d.dropped())
 	assert.Len(t, d.reads, 4, "the record that it lacks is moved again")
 }
 
 func TestCompactor_WaitsForASlowTargetUnlessItWasSealed(t *testing.T) {
 	d := newDump(t, 1)
-	d.appendFor = (sealedLimit + stepLimit) / 2
-	d.compact(2 * stepLimit)
+	d.appendFor = (sealedLimit + stepLimit.Default) / 2
+	d.compact(2 * stepLimit.Default)
 	assert.True(t, d.dropped(), "the append to a slow volume was abandoned")
 	assert.Equal(t, 1, d.appends)
 
 	d = newDump(t, 1)
-	d.appendFor = (sealedLimit + stepLimit) / 2
+	d.appendFor = (sealedLimit + stepLimit.Default) / 2
 	d.Status.Volumes[1].State, d.Status.Volumes[1].LiveBytes = messages.VolumeState_SEALED, 1<<30
-	d.compact(stepLimit)
+	d.compact(stepLimit.Default)
 	assert.Len(t, d.left, 1)
 }
 
@@ -257,16 +257,16 @@ func TestCompactor_DoesNotRetireTheTargetOfAMove(t *testing.T) {
 	d := newDump(t, 1)
 	d.lagging = 1000 // the record is written, but looks dead until the move is committed
 	d.Status.Cluster.Settings = settings.Defaults()
-	d.compact(2 * compactEvery)
+	d.compact(2 * compactEvery.Default)
 	target := d.Status.Volumes[1]
 	target.State, target.SealedEnd = messages.VolumeState_SEALED, 150
 	target.Members[0].Verified, target.Members[1].Verified = true, true
 	retired := func() bool {
 		return slices.ContainsFunc(d.Logged, func(c *messages.Command) bool { return c.GetRetireVolume() != nil })
 	}
-	d.World.Run(moveTimeout / 2)
+	d.World.Run(moveTimeout.Default / 2)
 	assert.False(t, retired(), "the target was retired before the move was committed")
-	d.World.Run(4 * moveTimeout)
+	d.World.Run(4 * moveTimeout.Default)
 	assert.True(t, retired(), "the move has timed out")
 }
 
@@ -274,7 +274,7 @@ func TestCompactor_HasABoundedNumberUnderWay(t *testing.T) {
 	d := newDump(t, 500)
 	d.compact(30 * time.Second)
 	assert.True(t, d.dropped())
-	assert.LessOrEqual(t, d.most, passMoves)
+	assert.LessOrEqual(t, d.most, passMoves.Default)
 	assert.Greater(t, d.most, 1)
 }
 
@@ -317,10 +317,10 @@ func TestCompactor_APauseEndsTheRunningPass(t *testing.T) {
 	d.grant = false
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
 	d.compact(10 * time.Second)
-	require.Len(t, d.asked, passWaiting)
+	require.Len(t, d.asked, passWaiting.Default)
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_PAUSED}}
 	d.World.Run(2 * waitLimit)
-	assert.Len(t, d.asked, passWaiting, "it continues with further records")
+	assert.Len(t, d.asked, passWaiting.Default, "it continues with further records")
 
 	d.grant = true
 	d.Status.Jobs = []*messages.JobRow{{Id: 5, Kind: messages.JobKind_COMPACTION, State: messages.JobState_RUNNING}}
@@ -348,7 +348,7 @@ func TestCompactor_DoesNotTryEveryExtentOfAVolumeThatCannotBeRead(t *testing.T) 
 	d.readFails = true
 	d.compact(4 * time.Second)
 	assert.Equal(t, 1, d.walks/9, "one walk of nine pages")
-	assert.LessOrEqual(t, len(d.reads), passFailures+passMoves)
+	assert.LessOrEqual(t, len(d.reads), passFailures+passMoves.Default)
 }
 
 func TestCompactor_MovesNothingBeforeThereIsAJob(t *testing.T) {

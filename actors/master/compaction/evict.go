@@ -33,7 +33,7 @@ func (c *Compactor) evict(ctx *runtime.Context, needs []*messages.Evict_Need) bo
 	if c.applied < e.index || ctx.Now().Before(e.rest) {
 		return !e.futile
 	}
-	if e.rest = ctx.Now().Add(compactSteps); e.after == "" {
+	if e.rest = ctx.Now().Add(compactSteps.Get(ctx)); e.after == "" {
 		e.began = ctx.Now()
 	}
 	evict := &messages.Evict{Needs: needs, After: e.after}

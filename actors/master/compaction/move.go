@@ -21,9 +21,6 @@ const (
 	moveCommitting
 )
 
-// compactProof is the interval at which the members' watermarks are polled.
-const compactProof = 300 * time.Millisecond
-
 // move is one extent on its way to another volume. Its content never reaches this actor.
 type move struct {
 	id       uint64 // of the request, the item and the grant of every step

@@ -11,20 +11,12 @@ import (
 
 // Limits of a pass.
 const (
-	passRows  = 256      // records in one page
-	passMoves = 64       // extents in flight
 	passBytes = 64 << 20 // of their content
-	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
-	moveTimeout = 15 * time.Second
-	stepLimit   = 10 * time.Second
 	// readLimit is how long a worker waits for a source.
 	readLimit = 4 * time.Second
 	// sealedLimit is the timeout of a copy to a volume that was sealed meanwhile, whose primary may never reply. It
 	// leaves time for the report of a silent source.
 	sealedLimit = readLimit + time.Second/2
-	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
-	// again.
-	passWaiting = 4
 	waitLimit   = 2 * time.Minute
 	// passRest is the pause after a pass that moved nothing, because the cause rarely disappears soon. It doubles up
 	// to passRestMax.
@@ -66,7 +58,7 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 		return
 	}
 	p.advancing = true // a move may end while it is being started
-	for p.room(c.window) {
+	for p.room(ctx, c.window) {
 		n := p.found[0]
 		p.found = p.found[1:]
 		c.start(ctx, n)
@@ -80,7 +72,7 @@ func (c *Compactor) advance(ctx *runtime.Context) {
 		ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
 			Header: &messages.Header{Request: p.page}, MinApplied: c.applied,
 			Items: []*messages.LookupItem{{Kind: &messages.LookupItem_FindExtents{
-				FindExtents: &messages.FindExtents{Volumes: p.volumes, After: p.after, Rows: passRows},
+				FindExtents: &messages.FindExtents{Volumes: p.volumes, After: p.after, Rows: passRows.Get(ctx)},
 			}}},
 		})
 	case len(p.moves) == 0:
@@ -109,8 +101,8 @@ func (c *Compactor) windowBytes() uint64 {
 }
 
 // room reports whether the next move may start.
-func (p *pass) room(window uint64) bool {
-	if len(p.found) == 0 || len(p.moves) >= passMoves ||
+func (p *pass) room(ctx *runtime.Context, window uint64) bool {
+	if len(p.found) == 0 || len(p.moves) >= passMoves.Get(ctx) ||
 		p.bytes > 0 && p.bytes+p.found[0].Extent.GetBodyBytes() > window {
 		return false
 	}
@@ -120,7 +112,7 @@ func (p *pass) room(window uint64) bool {
 			waiting++
 		}
 	}
-	return waiting < passWaiting
+	return waiting < passWaiting.Get(ctx)
 }
 
 // writesTo reports whether a move to a volume is in progress. Its record looks dead until the move is committed, and
@@ -171,20 +163,20 @@ func (c *Compactor) sweep(ctx *runtime.Context) {
 		return
 	}
 	now := ctx.Now()
-	if p.page != 0 && now.Sub(p.pageAt) >= compactSteps {
+	if p.page != 0 && now.Sub(p.pageAt) >= compactSteps.Get(ctx) {
 		c.pass = nil
 		return
 	}
 	for _, m := range slices.Clone(p.moves) {
 		switch age := now.Sub(m.since); {
 		case m.step == moveWaiting && age < waitLimit:
-		case m.step == moveProving && now.Sub(m.began) < moveTimeout:
-			if age >= compactProof {
+		case m.step == moveProving && now.Sub(m.began) < moveTimeout.Get(ctx):
+			if age >= compactProof.Get(ctx) {
 				c.prove(ctx, m)
 			}
 		case m.step == moveCopying && age >= sealedLimit && !c.takesWrites(m.target):
 			c.end(ctx, m)
-		case m.step != moveProving && age < stepLimit:
+		case m.step != moveProving && age < stepLimit.Get(ctx):
 		default:
 			c.end(ctx, m)
 		}

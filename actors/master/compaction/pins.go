@@ -16,8 +16,6 @@ import (
 // it came too late, or the compactor sees the pin. This is the protocol of hazard pointers (Michael, 2004).
 
 const (
-	// pinsEvery is the least time between two requests for the same volumes.
-	pinsEvery = time.Second
 	// pinsTimeout is how long a node may be silent before volumes are dropped without its answer.
 	pinsTimeout = 15 * time.Second
 	// maxAsked limits the volumes of one request, which must fit into a message.
@@ -60,7 +58,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 				slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return c.isShort(m.Node) })
 		}
 	}
-	due := r.news == c.next || now.Sub(r.askedAt) >= pinsEvery
+	due := r.news == c.next || now.Sub(r.askedAt) >= pinsEvery.Get(ctx)
 	if due {
 		r.askedAt = now
 	}

@@ -104,7 +104,7 @@ func (c *Coordinator) unreported(ctx *runtime.Context) []*messages.Warning {
 
 // announce sends the announcement to the member actor of every node, this one first.
 func (c *Coordinator) announce(ctx *runtime.Context) {
-	m := c.announcement(ctx, c.announced[0], maxAnnouncedPeers)
+	m := c.announcement(ctx, c.announced[0], maxAnnouncedPeers.Get(ctx))
 	own := m
 	if m.RosterAfter != c.announced[0] {
 		own = c.announcement(ctx, c.announced[0], math.MaxInt) // other members fetch missing changes from this one
@@ -135,7 +135,7 @@ func (c *Coordinator) onMasterQuery(ctx *runtime.Context, m *messages.MasterRead
 	if from == nil {
 		return
 	}
-	limit := maxAnnouncedPeers
+	limit := maxAnnouncedPeers.Get(ctx)
 	if from.Address == ctx.Self().Address {
 		limit = math.MaxInt
 	}

@@ -62,7 +62,7 @@ func TestCoordinator_ItsWordNamesWhatChangedLatelyAndNoMore(t *testing.T) {
 }
 
 func TestCoordinator_MoreChangesThanOneWordHoldsAreLeftToTheMembers(t *testing.T) {
-	r, own, other := coordinated(t, maxAnnouncedPeers+50)
+	r, own, other := coordinated(t, maxAnnouncedPeers.Default+50)
 	r.World.Run(r.cfg.MasterInterval)
 	require.NotEmpty(t, *other)
 	for _, m := range *other {
@@ -70,7 +70,7 @@ func TestCoordinator_MoreChangesThanOneWordHoldsAreLeftToTheMembers(t *testing.T
 		assert.Equal(t, m.Roster, m.RosterAfter, "a node with an older roster can tell that it must fetch it")
 	}
 	require.NotEmpty(t, *own)
-	assert.Len(t, (*own)[0].Peers, maxAnnouncedPeers+51, "somebody must know: the master's own member")
+	assert.Len(t, (*own)[0].Peers, maxAnnouncedPeers.Default+51, "somebody must know: the master's own member")
 }
 
 func TestCoordinator_SumsWhatTheDisksHave(t *testing.T) {

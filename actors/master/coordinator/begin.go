@@ -45,14 +45,8 @@ type effect struct {
 	changesQuota bool      // the outcome changes something
 }
 
-const (
-	// maxWaitingWrites bounds the writes that wait for the catalog.
-	maxWaitingWrites = 1 << 15
-	// maxQuotaLookups bounds the writes of one lookup in the catalog.
-	maxQuotaLookups = 1024
-	// usageTimeout bounds the wait for the catalog's answer, which is lost if an actor restarts.
-	usageTimeout = 2 * time.Second
-)
+// maxWaitingWrites bounds the writes that wait for the catalog.
+const maxWaitingWrites = 1 << 15
 
 // effectOf returns what the outcome of a command will change about quotas.
 func effectOf(cmd *messages.Command) effect {
@@ -135,10 +129,10 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 // wait for the next one.
 func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	q := &c.quotas
-	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout {
+	if len(q.waiting) == 0 || q.lookup != 0 && ctx.Now().Sub(q.since) < usageTimeout.Get(ctx) {
 		return
 	}
-	n := min(len(q.waiting), maxQuotaLookups)
+	n := min(len(q.waiting), maxQuotaLookups.Get(ctx))
 	q.checking, q.waiting = q.waiting[:n:n], slices.Clone(q.waiting[n:])
 	usage := &messages.QuotaStand{Writes: make([]*messages.QuotaQuestion, 0, n)}
 	for _, a := range q.checking {
@@ -268,10 +262,10 @@ func (c *Coordinator) learnLimits(ctx *runtime.Context) {
 // answered.
 func (c *Coordinator) maintainQuotas(ctx *runtime.Context) {
 	q := &c.quotas
-	if n := q.ledger.Expire(ctx.Now()); n > 0 {
+	if n := q.ledger.Expire(ctx.Now(), quotaLease.Get(ctx)); n > 0 {
 		ctx.Log().Warn("reservations were not renewed and have expired", "writes", n)
 	}
-	if q.lookup != 0 && ctx.Now().Sub(q.since) >= usageTimeout {
+	if q.lookup != 0 && ctx.Now().Sub(q.since) >= usageTimeout.Get(ctx) {
 		q.lookup, q.checking = 0, nil // the gateways retry their Begin
 	}
 	c.lookupQuotas(ctx)

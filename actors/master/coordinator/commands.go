@@ -12,14 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// Limits of commands.
-const (
-	maxProposals = 1 << 17
-	// maxReplyItems bounds one reply that travels to another node.
-	maxReplyItems = 2000
-	// maxProposeBytes bounds the commands of one Propose, which stays on this node.
-	maxProposeBytes = 8 << 20
-)
+const maxProposals = 1 << 17
 
 // proposal is a command that was passed to the log and has no outcome yet.
 type proposal struct {
@@ -64,7 +57,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
 		own.RunningMs = running
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
-		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes && len(out.Commands) > 0 {
+		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes.Get(ctx) && len(out.Commands) > 0 {
 			ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
 			out, bytes = &messages.Propose{Header: &messages.Header{}}, 0
 		}
@@ -166,7 +159,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		replies[i].Outcomes = append(replies[i].Outcomes, &messages.CommitOutcome{
 			Proposal: p.id, Result: o.Result, Index: o.Index, Dropped: o.Dropped,
 		})
-		if len(replies[i].Outcomes) == maxReplyItems {
+		if len(replies[i].Outcomes) == maxReplyItems.Get(ctx) {
 			ctx.Send(p.to, replies[i])
 			replies[i] = &messages.CommitReply{Header: &messages.Header{}}
 		}

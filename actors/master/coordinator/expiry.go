@@ -19,12 +19,8 @@ type expiry struct {
 
 type expiryDue struct{}
 
-const (
-	// expiryPause lets other commands through between two Expire commands of a long run.
-	expiryPause = 10 * time.Millisecond
-	// expiryTimeout is how long an Expire may be without an outcome before the next one is proposed.
-	expiryTimeout = time.Second
-)
+// expiryPause lets other commands through between two Expire commands of a long run.
+const expiryPause = 10 * time.Millisecond
 
 // runningMs returns the time of the expiry clock, or 0 if it is not known.
 func (x *expiry) runningMs(now time.Time) uint64 {
@@ -65,7 +61,7 @@ func (c *Coordinator) onExpiryDue(ctx *runtime.Context, fired bool) {
 		}
 		return
 	}
-	x.rest = now.Add(expiryTimeout)
+	x.rest = now.Add(expiryTimeout.Get(ctx))
 	c.Propose(ctx, &messages.Command{Kind: &messages.Command_Expire{Expire: &messages.Expire{}}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			x.applied, x.rest = max(x.applied, o.Index), ctx.Now().Add(expiryPause)

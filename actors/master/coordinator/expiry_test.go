@@ -17,7 +17,7 @@ func TestExpiry_ANewMasterContinuesTheClockAndDoesNotFloodASlowLog(t *testing.T)
 	r := newRig(t, 1)
 	r.Status.Cluster.Term = r.cfg.Term
 	r.Status.Expiry, r.Status.ExpireAfterMs = &messages.ExpiryRow{RunningMs: loggedMs}, 2000
-	r.cfg.ReconcileTick = expiryTimeout / 10
+	r.cfg.ReconcileTick = expiryTimeout.Default / 10
 	r.Start("m", messages.CoordinatorPath, func() runtime.Actor { return New(r.cfg) })
 	r.World.Run(5 * time.Second)
 	var times []uint64

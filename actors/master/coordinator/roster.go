@@ -5,13 +5,8 @@ import (
 	"tiercel/messages"
 )
 
-const (
-	// announcedTimes is how many announcements in a row repeat the same change, in case one is lost.
-	announcedTimes = 3
-	// maxAnnouncedPeers bounds the changes in one announcement, which goes to every node twice a second. If there are
-	// more, nodes ask other members for them.
-	maxAnnouncedPeers = 200
-)
+// announcedTimes is how many announcements in a row repeat the same change, in case one is lost.
+const announcedTimes = 3
 
 // enroll updates the roster from the workers' rows.
 func (c *Coordinator) enroll() {

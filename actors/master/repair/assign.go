@@ -19,8 +19,6 @@ type assignment struct {
 }
 
 const (
-	// settlePause is the delay before a failed copy is retried. It doubles with each failure.
-	settlePause    = 10 * time.Second
 	settlePauseMax = 5 * time.Minute
 	// failureKept is how long a failure is remembered after that delay, to see whether the next try fails, too.
 	failureKept = time.Minute
@@ -95,7 +93,7 @@ func (r *Repair) fail(ctx *runtime.Context, key replication.Copy, check bool, er
 		r.failed[key] = x
 	}
 	x.times++
-	pause := min(settlePause<<min(x.times-1, 5), settlePauseMax)
+	pause := min(settlePause.Get(ctx)<<min(x.times-1, 5), settlePauseMax)
 	x.reason, x.until, x.check = err.Error(), ctx.Now().Add(pause), check
 	ctx.Log().Warn("a copy is not whole yet", "volume", key.Volume, "worker", key.Node, "error", err, "again_in", pause)
 }

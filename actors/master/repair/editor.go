@@ -26,9 +26,10 @@ func newEditor(cfg Config) editor {
 }
 
 // expire forgets the proposals whose outcome was lost.
-func (e *editor) expire(now time.Time) {
-	e.Expire(now)
-	maps.DeleteFunc(e.changing, func(_ uint64, since time.Time) bool { return now.Sub(since) > decisionTimeout })
+func (e *editor) expire(ctx *runtime.Context) {
+	oldest := ctx.Now().Add(-decisionTimeout.Get(ctx))
+	e.Expire(ctx.Now())
+	maps.DeleteFunc(e.changing, func(_ uint64, since time.Time) bool { return since.Before(oldest) })
 }
 
 // edit proposes a change of a volume, unless one is in flight. If it takes effect, edit calls then and requests a plan.

@@ -61,7 +61,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		j.totalBytes, j.totalItems = row.TotalBytes, row.TotalItems
 	}
 	j.work = w
-	j.expire(ctx.Now())
+	j.expire(ctx)
 	j.takeSteps(ctx)
 	blockers, done := w.Blockers, w.Done
 	switch w.Job.GetKind() {
@@ -89,7 +89,7 @@ func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
 	same := row.TotalBytes == j.totalBytes && row.DoneBytes == j.doneBytes && row.TotalItems == j.totalItems &&
 		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
-	if now.Sub(j.ending) < decisionTimeout || !done && (same || now.Sub(j.reported) < reportJobEvery) {
+	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || !done && (same || now.Sub(j.reported) < reportJobEvery) {
 		return
 	}
 	j.reported = now

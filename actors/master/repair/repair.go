@@ -78,10 +78,6 @@ const (
 	restTicks = 5
 	// verifiedTicks is the number of ticks for which a copy that was read counts as sound.
 	verifiedTicks = 5
-	// orderAgain is the timeout after which an unanswered order is repeated.
-	orderAgain = 10 * time.Second
-	// decisionTimeout is how long a command is waited for before the step is taken again.
-	decisionTimeout = 5 * time.Second
 )
 
 // New makes the actor.
@@ -139,7 +135,7 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 
 func (r *Repair) onDue(ctx *runtime.Context) {
 	ctx.After(r.cfg.ReconcileTick, due{})
-	r.expire(ctx.Now())
+	r.expire(ctx)
 	r.readCatalog(ctx)
 }
 
@@ -204,7 +200,7 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	r.idleUntil = ctx.Now().Add(restTicks * r.cfg.ReconcileTick)
 	r.status, r.due = s, r.view.Due()
-	r.forget(ctx.Now())
+	r.forget(ctx)
 	r.output = replication.Plan(r.input(ctx))
 	r.noteDebt(ctx.Now())
 	r.driveJobs(ctx)
@@ -215,7 +211,8 @@ func (r *Repair) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 
 // forget drops outdated state: assignments whose copy or job is gone, failures that may be tried again, and jobs whose
 // creation had no outcome.
-func (r *Repair) forget(now time.Time) {
+func (r *Repair) forget(ctx *runtime.Context) {
+	now := ctx.Now()
 	maps.DeleteFunc(r.copies, func(key replication.Copy, a *assignment) bool {
 		m := r.rows[key.Volume].MemberOn(key.Node)
 		return m == nil || m.ReplicaGen != a.replicaGen || a.JobID != 0 && !r.job(a.JobID).Active()
@@ -230,7 +227,7 @@ func (r *Repair) forget(now time.Time) {
 	maps.DeleteFunc(r.verified, func(_ replication.Copy, x verifiedCopy) bool {
 		return now.Sub(x.at) > verifiedTicks*r.cfg.ReconcileTick
 	})
-	oldest := now.Add(-decisionTimeout)
+	oldest := now.Add(-decisionTimeout.Get(ctx))
 	maps.DeleteFunc(r.creating, func(_ replication.JobKey, since time.Time) bool { return since.Before(oldest) })
 }
 

@@ -20,8 +20,6 @@ type scan struct {
 	since         time.Time
 }
 
-const maxScans = 4 // volumes that are scanned concurrently
-
 // predatesRecovery reports whether a copy, which may be nil, was created before the newest recovery.
 func (r *Repair) predatesRecovery(report *messages.VolumeReport) bool {
 	return report.GetReplicaGen() != 0 && report.ReplicaGen < r.cluster().AdoptBelow
@@ -74,10 +72,10 @@ func (r *Repair) reportAbsent(ctx *runtime.Context, node string, s *sweep) {
 // are damaged.
 func (r *Repair) scanVolumes(ctx *runtime.Context) {
 	now := ctx.Now()
-	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain })
+	maps.DeleteFunc(r.scans, func(_ uint64, s *scan) bool { return now.Sub(s.since) > orderAgain.Get(ctx) })
 	for _, row := range r.due {
 		from, below, ok := row.NextUnscanned()
-		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans {
+		if !ok || r.scans[row.Id] != nil || len(r.scans) >= maxScans.Get(ctx) {
 			continue
 		}
 		damaged := !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {

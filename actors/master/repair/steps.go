@@ -42,7 +42,7 @@ func (j *job) takeSteps(ctx *runtime.Context) {
 		case c.ended:
 		case m.Verified && !c.check: // the outcome is on the way, or a restart has lost it
 			j.settled(ctx, c)
-		case c.sent.IsZero() || ctx.Now().Sub(c.sent) >= orderAgain:
+		case c.sent.IsZero() || ctx.Now().Sub(c.sent) >= orderAgain.Get(ctx):
 			j.order(ctx, c, m)
 		}
 	}

@@ -23,10 +23,6 @@ type sweep struct {
 	finishedAt  time.Time                         // when the previous sweep finished
 }
 
-// sweepEveryTicks is the pause between two sweeps of a worker. A sweep finds copies that are left over because a
-// message was lost, the master changed, or the disk was offline.
-const sweepEveryTicks = 30
-
 // sweptPerTick limits the copies of the sweeps that begin in one tick, on average. With more than sweepEveryTicks times
 // as many copies, the pause between two sweeps of a worker grows instead of the master's load.
 const sweptPerTick = 4000
@@ -60,9 +56,9 @@ func (r *Repair) sweepCopies(ctx *runtime.Context) {
 		switch {
 		case s.whole && r.lookup > s.after:
 			r.reconcileSweep(ctx, node, s)
-			*s = sweep{next: now.Add(sweepEveryTicks * r.cfg.ReconcileTick), finishedAt: now}
+			*s = sweep{next: now.Add(time.Duration(sweepEveryTicks.Get(ctx)) * r.cfg.ReconcileTick), finishedAt: now}
 		case s.whole:
-		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain:
+		case s.request != 0 && now.Sub(s.requestedAt) < orderAgain.Get(ctx):
 		case now.Before(s.next), waits:
 		case now.Before(turn.at):
 			turn.first, waits = i, true
@@ -100,7 +96,7 @@ func (r *Repair) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	}
 	s.request = 0
 	if m.Error != nil {
-		s.next = ctx.Now().Add(orderAgain)
+		s.next = ctx.Now().Add(orderAgain.Get(ctx))
 		return
 	}
 	last := uint64(0)

@@ -153,6 +153,9 @@ func (n *Node) System() *actor.ActorSystem { return n.system }
 // Rand implements runtime.Host.
 func (n *Node) Rand() uint64 { return rand.Uint64() }
 
+// Knob implements runtime.Host.
+func (n *Node) Knob(_ string, usual, _ int64) int64 { return usual }
+
 // Counters implements runtime.Host.
 func (n *Node) Counters() *runtime.Counters { return &n.counters }
 

@@ -141,6 +141,9 @@ func (p *process) schedule(l *link, to model.NodeID, f *frame) {
 		due = max(due, l.last+1)
 		l.last = due
 	}
+	if f.system == nil && p.node.messageDelay != nil {
+		due += p.node.messageDelay(f.name)
+	}
 	breaks := l.breaks
 	w.push(nil, due-w.now, func() {
 		if l.breaks == breaks || l.breaks == breaks+1 && due <= l.grace {

@@ -24,6 +24,8 @@ type Node struct {
 	latest      *process // the running process, or the last one
 	halted      error
 
+	messageDelay func(message string) time.Duration // nil: none
+
 	pausedUntil time.Duration
 	parked      []*event // due while paused, in order
 
@@ -164,6 +166,10 @@ func (n *Node) resume() {
 		}
 	}
 }
+
+// DelayMessages holds back each message to another node for as long as delay returns for the full name of its type.
+// Other messages overtake it. nil ends the fault.
+func (n *Node) DelayMessages(delay func(message string) time.Duration) { n.messageDelay = delay }
 
 // HangDisk blocks all new disk operations until d from now, like a bus reset or a frozen file system. They then
 // complete without errors.

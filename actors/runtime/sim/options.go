@@ -2,6 +2,7 @@ package sim
 
 import (
 	"log/slog"
+	"regexp"
 	"time"
 
 	"tiercel/cluster/model"
@@ -29,6 +30,8 @@ type Options struct {
 	// Around, if not nil, wraps each turn of an actor, for example to measure it. It must call turn exactly once before
 	// it returns. message is the name of the message's type.
 	Around func(node model.NodeID, actor, message string, turn func())
+	// Knobs matches the names of the knobs (runtime.Knob) that the seed may vary. nil: all have their defaults.
+	Knobs *regexp.Regexp
 	// Log receives what the nodes log; nil discards it.
 	Log *slog.Logger
 }

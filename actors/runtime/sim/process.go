@@ -19,6 +19,7 @@ import (
 type process struct {
 	*runtime.Directory
 	tree         runtime.Tree
+	tracer       runtime.Tracer
 	world        *World
 	node         *Node
 	incarnation  uint64
@@ -119,7 +120,11 @@ var unread = runtime.NewMeters(nil, new(atomic.Uint64))
 func (p *process) Meters() *runtime.Meters { return unread }
 
 // Tracer implements runtime.Host.
-func (p *process) Tracer() runtime.Tracer { return nil }
+func (p *process) Tracer() runtime.Tracer { return p.tracer }
+
+// Observe shows t the messages of all actors that a simulated process starts from now on, within their turns. Checkers
+// use it to judge an action when it happens. It panics if rt is not simulated.
+func Observe(rt runtime.Runtime, t runtime.Tracer) { rt.(*process).tracer = t }
 
 // Tree implements runtime.Runtime.
 func (p *process) Tree() *runtime.Tree { return &p.tree }

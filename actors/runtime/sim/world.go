@@ -22,6 +22,8 @@ var epoch = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 // goroutine makes it and steps it.
 type World struct {
 	options Options
+	seed    uint64
+	knobs   map[string]knob
 	random  *rand.Rand
 	queue   queue
 	now     time.Duration
@@ -44,6 +46,8 @@ func NewWorld(seed uint64, options Options) *World {
 	options.fill()
 	return &World{
 		options: options,
+		seed:    seed,
+		knobs:   make(map[string]knob),
 		random:  rand.New(rand.NewPCG(seed, 0x73696d)),
 		byID:    make(map[model.NodeID]*Node),
 		byAddr:  make(map[string]*Node),

@@ -11,10 +11,6 @@ import (
 	"tiercel/messages"
 )
 
-// reclaimAfter is how long an open volume must have been worth compacting before it is sealed, unless a disk is short
-// of space. It limits how many volumes a stream of overwrites goes through.
-const reclaimAfter = 20 * time.Second
-
 // reclaim seals open volumes with much dead content, so that the compactor can free it. before is the previous round:
 // what was appended since then is not dead, but on its way into the log.
 func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
@@ -46,7 +42,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			dueSince[row.Id] = ctx.Now()
 		}
 		// One volume of a tier at a time, so that another one takes its writes.
-		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter) && !sealing[row.Tier] {
+		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter.Get(ctx)) && !sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "much of its content was deleted")
 		}

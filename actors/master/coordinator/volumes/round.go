@@ -35,17 +35,9 @@ type ended struct {
 	kind  rules.Kind
 }
 
-const (
-	// actionTimeout bounds the wait for one step; repeating a step is harmless.
-	actionTimeout = 10 * time.Second
-	// reportTimeout bounds the wait for workers that do not answer, and for the scores.
-	reportTimeout = 300 * time.Millisecond
-	// reportLinger bounds the wait for the others once most have answered.
-	reportLinger = 100 * time.Millisecond
-	// reportValidTicks is the number of ticks for which a capacity report proves that its worker is alive. One report
-	// is due each tick.
-	reportValidTicks = 2
-)
+// reportValidTicks is the number of ticks for which a capacity report proves that its worker is alive. One report
+// is due each tick.
+const reportValidTicks = 2
 
 type roundDue struct{ number uint64 }
 
@@ -71,7 +63,7 @@ func (k *Keeper) Reconcile(ctx *runtime.Context) {
 }
 
 func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
-	return !since.IsZero() && ctx.Now().Sub(since) < actionTimeout
+	return !since.IsZero() && ctx.Now().Sub(since) < actionTimeout.Get(ctx)
 }
 
 // requestReports requests reports from the workers that hold an open volume or have not reported their disk lately. A
@@ -109,7 +101,7 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 		k.requestScores(ctx)
 		return
 	}
-	ctx.After(reportTimeout, roundDue{k.round.number})
+	ctx.After(reportTimeout.Get(ctx), roundDue{k.round.number})
 }
 
 // reportedRecently reports whether a worker has reported its disk within the last reportValidTicks ticks.
@@ -142,7 +134,7 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	case !k.round.most && answered > len(k.round.expected):
 		// The others should answer soon, or are down.
 		k.round.most = true
-		ctx.After(reportLinger, roundDue{k.round.number})
+		ctx.After(reportLinger.Get(ctx), roundDue{k.round.number})
 	}
 }
 
@@ -169,7 +161,7 @@ func (k *Keeper) requestScores(ctx *runtime.Context) {
 	}
 	ctx.Request(ctx.Runtime().Local(messages.PlacementPath),
 		&messages.ScoreWorkers{Request: r.number, Round: r.collected})
-	ctx.After(reportTimeout, roundDue{r.number})
+	ctx.After(reportTimeout.Get(ctx), roundDue{r.number})
 }
 
 // finishRound compares the reports with the catalog and carries out the actions that follow.

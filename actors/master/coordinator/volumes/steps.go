@@ -22,14 +22,6 @@ type step struct {
 	logging bool // sealing: the command was proposed
 }
 
-// Opening a volume is aborted after openTimeout. Sealing proceeds after fenceTimeout if at least one member has
-// answered, and is aborted after fenceGiveUp.
-const (
-	openTimeout  = 2 * time.Second
-	fenceTimeout = 500 * time.Millisecond
-	fenceGiveUp  = 10 * time.Second
-)
-
 type stepDue struct{ volume uint64 }
 
 // act starts an action, unless a step for the same volume is in progress.
@@ -90,7 +82,7 @@ func (k *Keeper) open(ctx *runtime.Context, s *step) {
 	if len(s.waiting) == 0 {
 		k.openPrimary(ctx, s)
 	}
-	ctx.After(openTimeout, stepDue{s.action.Volume})
+	ctx.After(openTimeout.Get(ctx), stepDue{s.action.Volume})
 }
 
 func (k *Keeper) openPrimary(ctx *runtime.Context, s *step) {
@@ -161,7 +153,7 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 			Header: k.header(), Volume: a.Volume, Generation: a.Generation,
 		})
 	}
-	ctx.After(fenceTimeout, stepDue{a.Volume})
+	ctx.After(fenceTimeout.Get(ctx), stepDue{a.Volume})
 }
 
 func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
@@ -188,12 +180,12 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	}
 	age := ctx.Now().Sub(s.since)
 	switch {
-	case s.action.Kind == rules.Open && age >= openTimeout:
+	case s.action.Kind == rules.Open && age >= openTimeout.Get(ctx):
 		for _, node := range s.waiting {
 			k.suspect(ctx, node, "", "it did not open a volume in time")
 		}
 		k.opened(ctx, m.volume)
-	case s.action.Kind == rules.Seal && (len(s.fenced) > 0 && age >= fenceTimeout || age >= fenceGiveUp):
+	case s.action.Kind == rules.Seal && (len(s.fenced) > 0 && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
 		if len(s.fenced) == 0 {
 			delete(k.steps, m.volume) // the next round tries again with the members that answer then
 			k.Reconcile(ctx)
@@ -201,7 +193,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 		}
 		k.logSeal(ctx, s)
 	default:
-		ctx.After(fenceTimeout, stepDue{m.volume})
+		ctx.After(fenceTimeout.Get(ctx), stepDue{m.volume})
 	}
 }
 

@@ -1,0 +1,32 @@
+package gateway
+
+import (
+	"time"
+
+	"tiercel/actors/runtime"
+)
+
+var (
+	maxBeginItems = runtime.NewKnob("gateway.maxBeginItems", 1024, 1)
+	// stepTimeout is the time after which a step is retried. Retries are safe.
+	stepTimeout = runtime.NewKnob("gateway.stepTimeout", 3*time.Second, 100*time.Millisecond)
+	// blockingStepTimeout is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
+	blockingStepTimeout = runtime.NewKnob("gateway.blockingStepTimeout", 500*time.Millisecond, 20*time.Millisecond)
+	// appendTimeout is how long an append waits for the primary before it tries another volume. It is slightly longer
+	// than the primary's timeout for its followers.
+	appendTimeout = runtime.NewKnob("gateway.appendTimeout", 2*time.Second, 200*time.Millisecond)
+	// maxBulkBytes limits the body bytes in one message to a volume.
+	maxBulkBytes = runtime.NewKnob("gateway.maxBulkBytes", 16<<20, 1)
+	// maxCommitBytes limits the command bytes in one message to the master.
+	maxCommitBytes = runtime.NewKnob("gateway.maxCommitBytes", 600<<10, 1)
+	retryPause     = runtime.NewKnob("gateway.retryPause", 20*time.Millisecond, 5*time.Millisecond)
+	// maxNamedPins limits the pins of a reply. The last one stands for all others.
+	maxNamedPins  = runtime.NewKnob("gateway.maxNamedPins", 64, 1)
+	maxReadsBatch = runtime.NewKnob("gateway.maxReadsBatch", 512, 1)
+	// uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
+	uncheckedAfter = runtime.NewKnob("gateway.uncheckedAfter", time.Second, 10*time.Millisecond)
+	// localTimeout is how long reads wait for the local catalog before the master's is asked.
+	localTimeout = runtime.NewKnob("gateway.localTimeout", 50*time.Millisecond, time.Microsecond)
+	// probeEvery is the least time between two probes of a local catalog that has failed to answer.
+	probeEvery = runtime.NewKnob("gateway.probeEvery", time.Second, 10*time.Millisecond)
+)

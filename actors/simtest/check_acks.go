@@ -1,0 +1,180 @@
+package simtest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/volume"
+	"tiercel/store/wal"
+)
+
+// This file checks invariants 1 and 6 at each acknowledgement, against what the disk would keep in a power loss.
+
+// stream identifies the appends to one generation of a volume.
+type stream struct{ volume, generation uint64 }
+
+// streamWatch is what the members of a volume have said about a stream.
+type streamWatch struct {
+	shipped  map[uint64]uint32 // checksum of each record that the primary has replicated, by offset
+	appended map[uint64]uint32 // header checksum of each record that the primary has acknowledged, by offset
+	promised map[string]uint64 // durable end, by node
+	fenced   map[string]uint64 // end that the master was given, by node
+}
+
+func (s *story) streamOf(id stream) *streamWatch {
+	if s.watch.streams[id] == nil {
+		s.watch.streams[id] = &streamWatch{
+			map[uint64]uint32{}, map[uint64]uint32{}, map[string]uint64{}, map[string]uint64{},
+		}
+	}
+	return s.watch.streams[id]
+}
+
+// eachRecord visits the records of a batch, and returns the offset after the last one.
+func eachRecord(m *messages.ReplicateRecords, visit func(offset uint64, checksum uint32)) uint64 {
+	offset := m.Offset
+	for _, it := range m.Items {
+		visit(offset, crcOf(it.Body)^crcOf([]byte(it.Path)))
+		offset += volume.RecordsBytes([]volume.Record{{Tenant: it.Tenant, Path: it.Path, Body: it.Body}})
+	}
+	return offset
+}
+
+func (o *observer) noteShipped(m *messages.ReplicateRecords) {
+	w := o.story.streamOf(stream{m.Volume, m.Generation})
+	eachRecord(m, func(offset uint64, checksum uint32) { w.shipped[offset] = checksum })
+}
+
+// checkReplicated checks that a follower receives the records that its primary has at the same offsets.
+func (o *observer) checkReplicated(self *actor.PID, m *messages.ReplicateRecords) {
+	w := o.story.streamOf(stream{m.Volume, m.Generation})
+	same := path.Base(self.Id) == fmt.Sprintf("%d.%d", m.Volume, m.Generation)
+	end := eachRecord(m, func(offset uint64, checksum uint32) { same = same && w.shipped[offset] == checksum })
+	if !same || end != m.End {
+		o.story.violate("%s of %s receives records at %d that its primary does not have there", self.Id, o.name,
+			m.Offset)
+	}
+}
+
+// durableEnd returns how many bytes of a volume this host would keep in a power loss.
+func (h *host) durableEnd(id uint64) (end uint64) {
+	for _, tier := range model.Tiers {
+		end = max(end, uint64(h.node.FS().DurableBytes(fmt.Sprintf("volumes/t%d/%d.vol", tier, id))))
+	}
+	return end
+}
+
+// checkOnDisk checks a claim that the local copy is durable up to end. The copy may have been dropped or trimmed
+// between the disk operation and the reply.
+func (o *observer) checkOnDisk(id, end uint64) {
+	state, here := o.data.Volumes.State(model.VolumeID(id))
+	if state.Fenced {
+		end = min(end, state.End)
+	}
+	if durable := o.durableEnd(id); here && durable < end {
+		o.story.violate("%s acknowledges volume %d up to %d, and its disk is durable up to %d", o.name, id, end,
+			durable)
+	}
+}
+
+// checkPromise checks and records a member's acknowledgement of appends.
+func (o *observer) checkPromise(id stream, end uint64) {
+	o.checkOnDisk(id.volume, end)
+	w, node := o.story.streamOf(id), string(o.name)
+	w.promised[node] = max(w.promised[node], end)
+	if fence, ok := w.fenced[node]; ok && end > fence {
+		o.story.violate("%s acknowledges volume %d up to %d after a fence at %d", node, id.volume, end, fence)
+	}
+}
+
+func (o *observer) checkFenced(m *messages.FenceVolumeReply) {
+	o.checkOnDisk(m.Volume, m.Watermark)
+	w := o.story.streamOf(stream{m.Volume, m.Generation})
+	w.fenced[m.Node] = max(w.fenced[m.Node], m.Watermark)
+}
+
+// checkAppended checks a primary's reply: the members that it names, and those that the tier needs, have the record.
+func (o *observer) checkAppended(m *messages.AppendRecordsReply) {
+	state, _ := o.data.Volumes.State(model.VolumeID(m.Volume))
+	for _, it := range m.Items {
+		e := it.Extent
+		if it.Error != nil {
+			continue
+		}
+		id, end, needed := stream{e.Volume, e.Generation}, e.Offset+e.RecordBytes, it.DurableOn
+		if state.Tier == model.TierCritical {
+			needed = slices.Concat(needed, o.members[id])
+		}
+		if state.Tier == model.TierImportant || slices.Contains(needed, string(o.name)) {
+			o.checkPromise(id, end)
+		}
+		w := o.story.streamOf(id)
+		w.appended[e.Offset] = e.HeaderCrc32C
+		for _, node := range needed {
+			if w.promised[node] < end {
+				o.story.violate("tier %d was acknowledged and %s is durable up to %d, before %v", state.Tier, node,
+					w.promised[node], e)
+			}
+		}
+	}
+	o.story.count("acknowledgement checked")
+}
+
+// checkProposed checks that a write refers only to acknowledged records, and that compaction moves references only to
+// a record that is durable on all members. The catalog judges the records of sealed volumes.
+func (o *observer) checkProposed(m *messages.Propose) {
+	if o.catalog == nil {
+		return
+	}
+	for _, cmd := range m.Commands {
+		for _, e := range slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents()) {
+			w := o.story.watch.streams[stream{e.Volume, e.Generation}]
+			if cmd.Session != 0 && w != nil && w.appended[e.Offset] != e.HeaderCrc32C {
+				o.story.violate("a commit refers to %v, which no primary has acknowledged", e)
+			}
+		}
+		to := cmd.GetMoveRecord().GetTo()
+		row, ok := o.catalog.Volume(to.GetVolume())
+		if !ok || row.State != messages.VolumeState_OPEN || row.Generation != to.Generation {
+			continue
+		}
+		for _, member := range row.Members {
+			h := o.story.hostOf(member.Node)
+			if h != nil && o.isNewest() && h.durableEnd(to.Volume) < to.Offset+to.RecordBytes {
+				o.story.violate("compaction moves a record to %v, which is not durable on %s", to, h.name)
+			}
+		}
+	}
+}
+
+// checkRaftPromises checks that a vote, and a follower's confirmation of entries, are in the log on disk.
+func (o *observer) checkRaftPromises(frame *messages.RaftMessages) {
+	for _, data := range frame.Messages {
+		var m raftpb.Message
+		if proto.Unmarshal(data, &m) != nil || m.GetReject() {
+			continue
+		}
+		votes, confirms := m.GetType() == raftpb.MsgVoteResp, m.GetType() == raftpb.MsgAppResp
+		if !votes && (!confirms || m.GetIndex() <= o.logged) {
+			continue
+		}
+		o.logged = max(o.logged, m.GetIndex())
+		log, disk, err := wal.Open(o.node.FS().Durable("log"), wal.Options{ReadOnly: true})
+		if err != nil {
+			o.story.violate("the log of %s would not survive a power loss: %v", o.name, err)
+			return
+		}
+		_ = log.Close() // it is in memory
+		if confirms && disk.Last < m.GetIndex() || disk.State.Term < m.GetTerm() ||
+			votes && disk.State.Term == m.GetTerm() && disk.State.Vote != m.GetTo() {
+			o.story.violate("%s sends %v before its log is durable: %+v", o.name, &m, *disk)
+		}
+	}
+}

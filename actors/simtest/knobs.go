@@ -1,0 +1,63 @@
+package simtest
+
+import (
+	"math"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"tiercel/actors"
+)
+
+// vary lets the seed lower a value, down to least, as it does for a runtime.Knob.
+func vary[T ~int | ~int64 | ~uint64](s *story, name string, value *T, least T) {
+	*value = T(s.world.Knob(name, int64(*value), int64(least)))
+}
+
+// varyOptions varies the limits and durations that are options of a node.
+func (s *story) varyOptions(opt *actors.Options) {
+	vary(s, "options.SnapshotEveryBytes", &opt.SnapshotEveryBytes, opt.SnapshotEveryBytes/4)
+	vary(s, "options.LogMemoryBytes", &opt.LogMemoryBytes, 256)
+	vary(s, "options.MaxVolumeBytes", &opt.MaxVolumeBytes, opt.MaxVolumeBytes/4)
+	vary(s, "options.VolumesOpen", &opt.VolumesOpen, 1)
+	vary(s, "options.AppendTimeout", &opt.AppendTimeout, 150*time.Millisecond)
+	vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
+}
+
+// delayOneKind holds back one kind of message from a host by up to longest, for a while. The kind is the one with the
+// lowest salted hash that the host has sent so far, so rare kinds are chosen as often as frequent ones.
+func (s *story) delayOneKind(h *host, longest, span time.Duration) {
+	random := s.world.Rand()
+	salt, lowest, delay := random.Uint64()|1, uint64(math.MaxUint64), longest>>random.IntN(6)
+	h.node.DelayMessages(func(message string) time.Duration {
+		rank := xxhash.Sum64String(message) * salt
+		if lowest = min(lowest, rank); rank != lowest {
+			return 0
+		}
+		s.count("message delayed")
+		return delay
+	})
+	s.world.At(span, func() { h.node.DelayMessages(nil) })
+}
+
+// thinkTime returns a client's pause before its next step. With knobs, clients work in waves that begin shortly before
+// each fault. Otherwise they would finish early, and most faults would hit an idle cluster.
+func (c *client) thinkTime() time.Duration {
+	s, longest := c.story, 80*time.Millisecond
+	vary(s, "client.thinkTime", &longest, time.Millisecond)
+	pause := time.Duration(c.random.Int64N(int64(longest)))
+	if waves := len(s.faultTimes); s.params.Knobs != nil && waves > 0 && c.left > 0 {
+		fault := s.faultTimes[(s.params.Operations-c.left)*waves/s.params.Operations]
+		pause += max(0, fault-longest-15*time.Millisecond-s.world.Elapsed())
+	}
+	return pause
+}
+
+// blobBytes draws the size of a record's content. Some seeds use few sizes of records, as an embedding service does.
+// Offsets in different volumes then coincide, which exposes code that confuses two volumes.
+func (c *client) blobBytes(in input) int {
+	if c.story.world.Knob("client.recordSizes", 2, 1) == 1 {
+		return maxBlobBytes/2 - len(pathOf(in.group, in.path))
+	}
+	return 1 + c.random.IntN(maxBlobBytes)
+}

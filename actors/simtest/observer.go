@@ -1,0 +1,118 @@
+package simtest
+
+import (
+	"path"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
+)
+
+// observer sees the messages of one process, and checks each action in the turn that takes it. A premature
+// acknowledgement or drop thus fails the run even if no later fault turns it into lost data.
+type observer struct {
+	*host
+	members map[stream][]string // of the volumes that this process has opened
+	orders  map[exchange]receivedOrder
+	floors  map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
+	logged  uint64              // newest log index that was checked against the disk
+	pins    pinsWatch
+}
+
+// exchange identifies a request and its reply.
+type exchange struct {
+	server, clientAddress, client, kind string
+	request                             uint64
+}
+
+func exchangeOf(server, client *actor.PID, m messages.Headed) exchange {
+	kind := strings.TrimSuffix(string(proto.MessageName(m).Name()), "Reply")
+	return exchange{server.Id, client.GetAddress(), client.GetId(), kind, m.GetHeader().GetRequest()}
+}
+
+func newObserver(h *host) *observer {
+	return &observer{
+		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
+		pins: newPinsWatch(),
+	}
+}
+
+func isVolume(pid *actor.PID) bool { return path.Dir(pid.Id) == messages.WorkerPath+"/volume" }
+
+// Receiving implements runtime.Tracer.
+func (o *observer) Receiving(self, from *actor.PID, msg any) {
+	if m, ok := msg.(messages.Headed); ok && self.Id == messages.WorkerPath {
+		o.noteOrder(exchangeOf(self, from, m), m)
+	}
+	switch m := msg.(type) {
+	case *messages.OpenVolume:
+		o.members[stream{m.Volume, m.Generation}] = m.Members
+	case *messages.ReplicateRecords:
+		o.checkReplicated(self, m)
+	case *messages.DropCopy:
+		o.checkDropCopy(m)
+	case *messages.Propose:
+		o.checkProposed(m)
+	case *messages.Stat, *messages.ReadIndex:
+		o.noteRead(exchangeOf(self, from, m.(messages.Headed)), o.story.watch.acknowledged)
+	case *messages.Lookup:
+		o.noteRead(exchangeOf(self, from, m), m.MinApplied)
+	case *messages.ListPinsReply:
+		o.notePins(m)
+	}
+}
+
+// Requesting implements runtime.Tracer.
+func (o *observer) Requesting(_ *actor.PID, msg proto.Message) {
+	switch m := msg.(type) {
+	case *messages.ReplicateRecords:
+		o.noteShipped(m)
+	case *messages.RaftMessages:
+		o.checkRaftPromises(m)
+	case *messages.ListPins:
+		o.noteAskedForPins(m)
+	case *messages.Commit:
+		for _, cmd := range m.Commands {
+			if drop := cmd.GetDropVolume(); drop != nil {
+				o.checkDropVolume(drop.Volume)
+			}
+		}
+	}
+}
+
+// Sending implements runtime.Tracer.
+func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
+	failed := false
+	if m, ok := msg.(interface{ GetError() *messages.Error }); ok {
+		failed = m.GetError() != nil
+	}
+	if m, ok := msg.(messages.Headed); ok && strings.HasSuffix(string(proto.MessageName(m)), "Reply") {
+		x := exchangeOf(self, to, m)
+		o.checkObeyed(x, failed)
+		o.checkFresh(x, m)
+	}
+	if failed {
+		return
+	}
+	switch m := msg.(type) {
+	case *messages.ReplicateRecordsReply:
+		if isVolume(self) {
+			o.checkPromise(stream{m.Volume, m.Generation}, m.Watermark)
+		}
+	case *messages.AppendRecordsReply:
+		o.checkAppended(m)
+	case *messages.FenceVolumeReply:
+		o.checkFenced(m)
+	case *messages.SettleVolumeReply:
+		o.checkOnDisk(m.Volume, m.End)
+	case *messages.CommitReply:
+		o.noteCommitted(m)
+	case *messages.EntriesApplied:
+		o.story.checkHost(o.host)
+	}
+}
+
+// Renumbered implements runtime.Tracer.
+func (o *observer) Renumbered(_, _ *actor.PID, _, _ uint64) {}

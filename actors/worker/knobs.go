@@ -1,0 +1,42 @@
+package worker
+
+import (
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/pace"
+)
+
+var (
+	maxRecordCopies = runtime.NewKnob("worker.maxRecordCopies", 128, 2)
+	// recordStepTimeout frees the place of an order whose source or primary does not reply.
+	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, 200*time.Millisecond)
+	// windowBytes limits the unacknowledged bytes of a pipeline. Its queue is limited through maxLagBytes.
+	windowBytes = runtime.NewKnob[uint64]("worker.windowBytes", 64<<20, 1)
+	// windowMessages limits the unacknowledged messages of each volume in a pipeline.
+	windowMessages = runtime.NewKnob("worker.windowMessages", 256, 1)
+	// maxMergedBytes limits a message that merges queued batches.
+	maxMergedBytes = runtime.NewKnob[uint64]("worker.maxMergedBytes", 256<<10, 4<<10)
+	// maxLagBytes limits how far a primary writes ahead of its slowest follower.
+	maxLagBytes = runtime.NewKnob[uint64]("worker.maxLagBytes", 32<<20, 1)
+	// checkEvery is how often disks and followers are checked for timeouts.
+	checkEvery      = runtime.NewKnob("worker.checkEvery", 250*time.Millisecond, 20*time.Millisecond)
+	scanPageRecords = runtime.NewKnob("worker.scanPageRecords", 256, 1)
+	// maxPieceBytes limits one read from the source of a copy.
+	maxPieceBytes = runtime.NewKnob[uint64]("worker.maxPieceBytes", pace.MaxPieceBytes, 1<<10)
+	// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
+	maxSettling = runtime.NewKnob("worker.maxSettling", 8, 1)
+	// pieceTimeout, plus the transfer time at slowLink, is how long a source may take for a piece.
+	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, 50*time.Millisecond)
+	// grantTimeout is the time after which bandwidth is requested again.
+	grantTimeout = runtime.NewKnob("worker.grantTimeout", 3*time.Second, 300*time.Millisecond)
+	// maxVerifying limits how many copies are verified for the master concurrently. Further orders are rejected as
+	// overloaded.
+	maxVerifying = runtime.NewKnob("worker.maxVerifying", 8, 1)
+	// maxBatchBytes limits one group commit.
+	maxBatchBytes = runtime.NewKnob("worker.maxBatchBytes", 16<<20, 1)
+	// lazySync is how long an append of an unsynced tier may stay in memory only.
+	lazySync = runtime.NewKnob("worker.lazySync", time.Second, time.Millisecond)
+	// reportPage limits one page of all volumes. A request that names volumes gets all of them.
+	reportPage = runtime.NewKnob("worker.reportPage", 2000, 1)
+)
