@@ -93,7 +93,6 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 			StoredIndex: p.storedIndex, Knobs: p.knobs,
 		})
 		t.Cleanup(s.closeIndexes)
-		s.logKnobs(t)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.booted, s.limited = s.name+"-", 1000*i, s.boot, false
 		s.both, s.other, s.nodes, s.due = w, w.sites()[1-i], map[*host]*siteNode{}, map[*edit]string{}
@@ -101,6 +100,7 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 			s.addHost()
 		}
 	}
+	w.a.logKnobs(t)
 	for _, s := range w.sites() {
 		w.until("the clusters form", func() bool { return s.formed(len(s.hosts)) })
 		s.id = s.master().catalog.Cluster().ClusterId

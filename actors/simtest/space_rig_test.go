@@ -88,12 +88,12 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 			StoredIndex: p.storedIndex, Knobs: p.knobs,
 		})
 		t.Cleanup(s.closeIndexes)
-		s.logKnobs(t)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.limited = s.name+"-", 1000*i, false
 		s.both, s.other, s.nodes = w.twoSites, w.sites()[1-i], map[*host]*siteNode{}
 		s.booted = func(h *host, rt runtime.Runtime) error { return w.boot(s, h, rt) }
 	}
+	w.a.logKnobs(t)
 	for i := range p.nodes {
 		w.addHost(w.a, vfs.NewMemFS(p.seed<<8+uint64(i)), p.disk, p.upgrade)
 	}

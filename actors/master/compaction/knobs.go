@@ -20,7 +20,8 @@ var (
 	// again.
 	passWaiting = runtime.NewKnob("compaction.passWaiting", 4, 1)
 	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
-	moveTimeout = runtime.NewKnob("compaction.moveTimeout", 15*time.Second, time.Second)
+	// moveTimeout must exceed the delay with which a worker syncs tier 3.
+	moveTimeout = runtime.NewKnob("compaction.moveTimeout", 15*time.Second, 3*time.Second)
 	stepLimit   = runtime.NewKnob("compaction.stepLimit", 10*time.Second, 500*time.Millisecond)
 	// pinsEvery is the least time between two requests for the same volumes.
 	pinsEvery = runtime.NewKnob("compaction.pinsEvery", time.Second, 10*time.Millisecond)

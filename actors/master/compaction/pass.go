@@ -11,7 +11,7 @@ import (
 
 // Limits of a pass.
 const (
-	passBytes = 64 << 20 // of their content
+	passBytes = 64 << 20 // of the content in flight
 	// readLimit is how long a worker waits for a source.
 	readLimit = 4 * time.Second
 	// sealedLimit is the timeout of a copy to a volume that was sealed meanwhile, whose primary may never reply. It

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"strings"
 	"time"
 
@@ -74,7 +75,7 @@ func (f *simFlags) params(c *cli.Call) (simtest.Params, error) {
 	}
 	faults, err := simtest.FaultsNamed(f.faults, f.Nodes)
 	p := f.Params
-	p.Faults = faults
+	p.Faults, p.Knobs = faults, regexp.MustCompile("")
 	if f.log {
 		p.Log = slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
