@@ -10,6 +10,7 @@ import (
 	"tiercel/messages"
 )
 
+// maxBeginPathBytes makes a Begin fit into a message. Further writes go into the next one.
 const maxBeginPathBytes = runtime.MaxMessageBytes / 2
 
 // retryBegin asks for a volume again after a short pause.
@@ -65,13 +66,14 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		return
 	}
 	g.stopGathering()
-	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), maxBeginItems.Get(ctx)))}
+	most := maxBeginItems.Get(ctx)
+	m := &messages.Begin{Session: g.session, Items: make([]*messages.BeginItem, 0, min(len(g.begin), most))}
 	rest, pathBytes := g.begin[:0], 0
 	for _, o := range g.begin {
 		if g.ops[o.id] != o || o.state != needVolume {
 			continue // answered meanwhile
 		}
-		if pathBytes += len(o.file.Path); len(m.Items) == maxBeginItems.Get(ctx) || pathBytes > maxBeginPathBytes {
+		if pathBytes += len(o.file.Path); len(m.Items) == most || pathBytes > maxBeginPathBytes {
 			rest = append(rest, o)
 			continue
 		}

@@ -23,7 +23,8 @@ func (l *Log) progress(ctx *runtime.Context) map[uint64]*messages.LogProgress {
 	l.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 		out[id] = &messages.LogProgress{
 			RaftId: id, Match: p.Match, Learner: kind == raft.ProgressTypeLearner, RecentlyActive: l.inContact(ctx, id),
-			CaughtUp: p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate || id == l.cfg.RaftID,
+			CaughtUp: p.Match+caughtUpEntries.Get(ctx) >= l.committed && p.State == tracker.StateReplicate ||
+				id == l.cfg.RaftID,
 		}
 		if seenAt, ok := l.peers.lastSeen[id]; ok {
 			out[id].SilentMs = ctx.Now().Sub(seenAt).Milliseconds()

@@ -265,7 +265,8 @@ func (l *Log) startNode(ctx *runtime.Context, b *startState) error {
 		ID: l.cfg.RaftID, ElectionTick: l.cfg.ElectionTicks, HeartbeatTick: l.cfg.HeartbeatTicks,
 		Storage: l.storage, Applied: b.base, MaxSizePerMsg: maxMessageBytes.Get(ctx),
 		MaxCommittedSizePerReady:  maxUncommittedBytes, // more than one Ready appends, so that storage.trim keeps up
-		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight.Get(ctx), CheckQuorum: true, PreVote: true,
+		MaxUncommittedEntriesSize: maxUncommittedBytes, MaxInflightMsgs: maxInflight.Get(ctx),
+		CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger{ctx.Log()},
 	})
 	if err != nil {

@@ -10,6 +10,8 @@ import (
 	"tiercel/messages"
 )
 
+// maxRecordCopyBytes and maxRecordCopies limit the records that a worker copies for compaction. They are twice the
+// master's window, because the master may abandon an order before it ends here.
 const maxRecordCopyBytes = 128 << 20
 
 // recordCopy is a CopyRecord order in progress.

@@ -31,7 +31,8 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 				pressure = compaction.Squeezed
 			}
 		}
-		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) && !sealing[row.Tier] {
+		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) &&
+			!sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "a backup holds it")
 		}

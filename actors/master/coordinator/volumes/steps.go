@@ -185,7 +185,8 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 			k.suspect(ctx, node, "", "it did not open a volume in time")
 		}
 		k.opened(ctx, m.volume)
-	case s.action.Kind == rules.Seal && (len(s.fenced) > 0 && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
+	case s.action.Kind == rules.Seal &&
+		(len(s.fenced) > 0 && age >= fenceTimeout.Get(ctx) || age >= fenceGiveUp.Get(ctx)):
 		if len(s.fenced) == 0 {
 			delete(k.steps, m.volume) // the next round tries again with the members that answer then
 			k.Reconcile(ctx)
