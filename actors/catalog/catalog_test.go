@@ -254,7 +254,7 @@ func TestCatalog_AfterARestartItIsFedFromItsSnapshotWhateverTheLogStillSends(t *
 }
 
 func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
-	for _, perMessage := range []uint64{10, 4 * turnEntries.Default} {
+	for _, perMessage := range []uint64{10, 4 * uint64(turnEntries.Default)} {
 		r := newRig(t, 1, 0)
 		m := r.members[0]
 		m.catchUp()
@@ -263,7 +263,7 @@ func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
 		for from := before + 1; from <= r.last(); from += perMessage {
 			m.feed(from, min(from+perMessage-1, r.last()))
 		}
-		assert.LessOrEqual(t, m.status().Applied, before+turnEntries.Default, "a lookup has waited for the backlog")
+		assert.LessOrEqual(t, m.status().Applied, before+uint64(turnEntries.Default), "a lookup has waited for the backlog")
 		r.until("the backlog is not applied", func() bool { return m.status().Applied == r.last() })
 	}
 }

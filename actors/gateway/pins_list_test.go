@@ -51,7 +51,7 @@ func pinnedAfter(t *testing.T, pins []*messages.ReaderPin, volumes []uint64) (pi
 func TestListPins_NamesEveryPinnedVolumeHoweverManyReadersThereAre(t *testing.T) {
 	var pins []*messages.ReaderPin
 	var volumes []uint64
-	for id := uint64(1); id <= maxNamedPins.Default+3; id++ {
+	for id := uint64(1); id <= uint64(maxNamedPins.Default)+3; id++ {
 		pins = append(pins, &messages.ReaderPin{Id: id, LeaseMs: 60_000, Volumes: []uint64{1, id, 1000}})
 		volumes = append(volumes, id)
 	}

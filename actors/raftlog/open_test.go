@@ -125,7 +125,7 @@ func TestLog_AStalledCatalogSlowsProposalsAndNotHeartbeats(t *testing.T) {
 	large := &messages.Command{Kind: &messages.Command_DeleteFile{
 		DeleteFile: &messages.DeleteFile{Path: strings.Repeat("x", model.MaxCommandBytes-100)},
 	}}
-	const window = deliverWindowBytes.Default / model.MaxCommandBytes
+	window := deliverWindowBytes.Default / model.MaxCommandBytes
 	r := newRig(t, 1, 2, 2)
 	r.proposeMany(1)
 	m := r.leader()

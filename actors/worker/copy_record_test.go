@@ -59,7 +59,7 @@ func TestCopyRecord_OfAnOlderEpochAppendsNothing(t *testing.T) {
 }
 
 func TestCopyRecord_LimitsItsOrdersAndReportsASilentSource(t *testing.T) {
-	for _, c := range []struct{ bytes, fit uint64 }{{1, maxRecordCopies.Default}, {maxRecordCopyBytes / 4, 4}} {
+	for _, c := range []struct{ bytes, fit uint64 }{{1, uint64(maxRecordCopies.Default)}, {maxRecordCopyBytes / 4, 4}} {
 		r := newRig(t, 3)
 		e := &messages.Extent{BodyBytes: c.bytes}
 		for range 2 { // the timeouts free all places

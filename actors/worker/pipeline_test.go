@@ -162,7 +162,7 @@ func TestPipeline_ACrashThatLosesABatchStopsTheVolumeAndBlamesNoPeer(t *testing.
 }
 
 func TestPipeline_ASlowPeerFillsOnlyItsOwnWindowAndThenGetsMergedBatches(t *testing.T) {
-	const writes = windowMessages.Default + 50
+	writes := windowMessages.Default + 50
 	r := newPairRig(t, model.TierImportant, time.Minute)
 	r.openOn(r.addWorker("g"), 2, model.TierCritical)
 	r.follower.node.Pause(10 * time.Second)
