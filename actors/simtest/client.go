@@ -43,6 +43,7 @@ type step struct {
 	op      operation
 	keyed   string // Idempotency-Key, of puts that are repeated until answered
 	tries   int
+	unsure  bool // an earlier attempt has no outcome
 	content []byte
 	parts   [][]byte
 	upload  uint64
@@ -328,13 +329,14 @@ func (c *client) finish(ctx *runtime.Context, out output) {
 	s := c.now
 	if s.keyed != "" && s.tries < keyedAttempts && (out.unknown || retriable(out.code)) {
 		s.tries++
+		s.unsure = s.unsure || out.unknown
 		c.at = c.random.IntN(len(c.story.hosts)) // any gateway will do
 		c.story.count("keyed retry")
 		ctx.After(time.Duration(c.random.Int64N(int64(300*time.Millisecond))), againDue{})
 		c.now, c.again = nil, s
 		return
 	}
-	if s.tries > 0 && retriable(out.code) {
+	if s.unsure && retriable(out.code) {
 		out = output{unknown: true} // an earlier attempt may still have happened
 	}
 	switch {

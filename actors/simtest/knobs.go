@@ -21,6 +21,9 @@ func (s *story) varyOptions(opt *actors.Options) {
 	vary(s, "options.MaxVolumeBytes", &opt.MaxVolumeBytes, opt.MaxVolumeBytes/4)
 	vary(s, "options.VolumesOpen", &opt.VolumesOpen, 1)
 	vary(s, "options.AppendTimeout", &opt.AppendTimeout, 150*time.Millisecond)
+	if s.params.Clients > 0 { // the clients of other suites send larger bodies, and expect no overload
+		vary(s, "options.QueueBytes", &opt.QueueBytes, 4*maxBlobBytes)
+	}
 	vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
 )
 
 // storm is the standard run: every fault, a few at a time.
@@ -112,6 +114,21 @@ func replayTrace() io.Writer {
 		return nil
 	}
 	return os.Stderr
+}
+
+// Without faults, no request may time out, whatever the limits. There are many clients, so that queues form.
+func TestLoadSeeds(t *testing.T) {
+	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
+		p := cluster(seed)
+		p.Nodes, p.FaultCount, p.Clients, p.Operations, p.Horizon = 2+int(seed%3), 0, 10, 20, time.Second
+		out := Run(p)
+		require.Empty(t, out.Violations, "knobs: %v", out.Knobs)
+		for _, o := range out.History {
+			require.False(t, o.out.unknown || o.out.code == string(model.CodeDeadlineExceeded), "%+v\nknobs: %v", o,
+				out.Knobs)
+		}
+		return out.Fired
+	})
 }
 
 func TestStory_WithoutFaultsEveryOperationIsAnswered(t *testing.T) {

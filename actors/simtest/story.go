@@ -69,7 +69,7 @@ type story struct {
 	history       []operation
 	fired         map[string]int
 	bad           []string
-	seen          map[string]bool // violations reported already
+	seen          map[string][]string // violations reported already, by format
 	working       int
 	faultTimes    []time.Duration   // of the scheduled faults, ascending
 	faultsEnded   bool              // no more faults
@@ -123,7 +123,7 @@ func Run(p Params) Outcome {
 func newStory(p Params) *story {
 	s := &story{
 		params: p, fired: make(map[string]int), values: values{},
-		seen: make(map[string]bool), corruptedOn: make(map[uint64]string),
+		seen: make(map[string][]string), corruptedOn: make(map[uint64]string),
 		random: rand.New(rand.NewPCG(p.Seed, 0x6e6f6465)), watch: newWatched(),
 	}
 	var log slog.Handler = slog.DiscardHandler
@@ -165,13 +165,13 @@ func (s *story) record(o operation) { s.history = append(s.history, o) }
 
 func (s *story) count(what string) { s.fired[what]++ }
 
-// violate notes a violation, each text once.
+// violate notes a violation, each text once. It keeps three of each kind, so that one checker does not hide another.
 func (s *story) violate(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if len(s.bad) >= 10 || s.seen[text] {
+	if len(s.seen[format]) >= 3 || slices.Contains(s.seen[format], text) {
 		return
 	}
-	s.seen[text] = true
+	s.seen[format] = append(s.seen[format], text)
 	s.bad = append(s.bad, fmt.Sprintf("at %v: ", s.world.Elapsed())+text)
 }
 
