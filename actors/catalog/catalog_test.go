@@ -263,7 +263,8 @@ func TestCatalog_OtherMessagesDoNotWaitForTheBacklog(t *testing.T) {
 		for from := before + 1; from <= r.last(); from += perMessage {
 			m.feed(from, min(from+perMessage-1, r.last()))
 		}
-		assert.LessOrEqual(t, m.status().Applied, before+uint64(turnEntries.Default), "a lookup has waited for the backlog")
+		assert.LessOrEqual(t, m.status().Applied, before+uint64(turnEntries.Default),
+			"a lookup has waited for the backlog")
 		r.until("the backlog is not applied", func() bool { return m.status().Applied == r.last() })
 	}
 }

@@ -7,9 +7,9 @@ import (
 )
 
 var (
-	// turnEntries is how many entries are applied before the other messages in the mailbox get their turn. So a listing,
-	// a status or a piece of a snapshot does not wait for the backlog of a saturated catalog. An entry counts once more
-	// for each entryBytes.
+	// turnEntries is how many entries are applied before the other messages in the mailbox get their turn. So a
+	// listing, a status or a piece of a snapshot does not wait for the backlog of a saturated catalog. An entry counts
+	// once more for each entryBytes.
 	turnEntries = runtime.NewKnob("catalog.turnEntries", 256, 1)
 	// maxWaiting limits the lookups that wait for an index.
 	maxWaiting = runtime.NewKnob("catalog.maxWaiting", 4096, 2)

@@ -2,10 +2,12 @@ package worker
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
@@ -24,7 +26,8 @@ type pipeline struct {
 	queue       []*transfer // waiting for the window, oldest first
 	flight      []*transfer // sent and not acknowledged, oldest first
 	flightBytes uint64
-	checking    bool // a checkDue timer is set
+	watched     []stream // whose actors on the peer are watched
+	checking    bool     // a checkDue timer is set
 }
 
 // stream identifies the batches of one open volume.
@@ -53,14 +56,21 @@ func (p *pipeline) Receive(ctx *runtime.Context, msg any) {
 		p.onBatch(ctx, m)
 	case *messages.ReplicateRecordsReply:
 		p.onReply(ctx, m)
+	case *actor.Terminated:
+		p.onCopyClosed(ctx, m)
 	case checkDue:
 		p.onCheck(ctx)
 	}
 }
 
 func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
+	s := stream{m.Volume, m.Generation}
+	if !slices.Contains(p.watched, s) {
+		p.watched = append(p.watched, s)
+		ctx.Watch(p.follower(ctx, s))
+	}
 	p.queue = append(p.queue, &transfer{
-		stream: stream{m.Volume, m.Generation}, offset: m.Offset, end: m.End, records: m.Records, since: ctx.Now(),
+		stream: s, offset: m.Offset, end: m.End, records: m.Records, since: ctx.Now(),
 	})
 	p.flush(ctx)
 	if !p.checking {
@@ -109,7 +119,33 @@ func (p *pipeline) dequeue(t *transfer, mostBytes uint64) *transfer {
 }
 
 func (p *pipeline) send(ctx *runtime.Context, s stream, msg proto.Message) {
-	ctx.RequestBulk(ctx.Runtime().Peer(model.NodeID(p.peer), p.workerPath+"/"+s.name()), msg)
+	ctx.RequestBulk(p.follower(ctx, s), msg)
+}
+
+func (p *pipeline) follower(ctx *runtime.Context, s stream) *actor.PID {
+	return ctx.Runtime().Peer(model.NodeID(p.peer), p.workerPath+"/"+s.name())
+}
+
+// onCopyClosed discards the batches for a copy that the peer has closed. Nothing acknowledges them, so they would hold
+// the window until the other volumes time out, too. The primary watches the copy itself.
+func (p *pipeline) onCopyClosed(ctx *runtime.Context, m *actor.Terminated) {
+	i := slices.IndexFunc(p.watched, func(s stream) bool { return p.workerPath+"/"+s.name() == m.Who.GetId() })
+	if i >= 0 {
+		p.release(p.watched[i], math.MaxUint64)
+		p.watched = slices.Delete(p.watched, i, i+1)
+		p.flush(ctx)
+	}
+}
+
+// release removes the batches of a stream up to an offset.
+func (p *pipeline) release(s stream, end uint64) {
+	done := func(t *transfer) bool { return t.stream == s && t.end <= end }
+	for _, t := range p.flight {
+		if done(t) {
+			p.flightBytes -= t.end - t.offset
+		}
+	}
+	p.queue, p.flight = slices.DeleteFunc(p.queue, done), slices.DeleteFunc(p.flight, done)
 }
 
 // onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
@@ -119,15 +155,10 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 		return
 	}
 	if m.Error != nil {
-		p.queue = slices.DeleteFunc(p.queue, func(t *transfer) bool { return t.stream == s })
+		p.release(s, math.MaxUint64)
+	} else {
+		p.release(s, m.Watermark)
 	}
-	p.flight = slices.DeleteFunc(p.flight, func(t *transfer) bool {
-		done := t.stream == s && (m.Error != nil || t.end <= m.Watermark)
-		if done {
-			p.flightBytes -= t.end - t.offset
-		}
-		return done
-	})
 	ctx.Send(ctx.Runtime().Local(p.workerPath+"/"+s.name()), m)
 	p.flush(ctx)
 }

@@ -208,3 +208,18 @@ func TestPipeline_RunsOnlyWhileAVolumeNeedsIt(t *testing.T) {
 	r.world.Run(time.Second)
 	assert.False(t, r.runs(pipelinePath), "a restarted worker has no open volumes")
 }
+
+func TestPipeline_BatchesForAClosedCopyDoNotHoldTheWindow(t *testing.T) {
+	r := newPairRig(t, model.TierCritical, time.Minute)
+	host := r.node.Runtime().(runtime.Host)
+	host.System().Root.Send(host.Local(pipelinePath), &messages.ShipBatch{ // the follower has no actor for volume 3
+		Volume: 3, Generation: 1, End: windowBytes.Default,
+		Records: &messages.Envelope{Type: "tiercel.v1.ReplicateRecords"},
+	})
+	m := r.appending(1)
+	r.send(volumeActor(1), m)
+	r.world.Run(100 * time.Millisecond)
+	reply, ok := answerTo[*messages.AppendRecordsReply](r.rig, m.Header.Request)
+	require.True(t, ok, "the append waits for the timeout of another volume")
+	assert.Nil(t, reply.Items[0].Error)
+}

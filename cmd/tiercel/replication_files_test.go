@@ -31,11 +31,11 @@ damaged 3 1 B 9 zeta /c`, lines(c.must("replication", "files")))
 
 func TestReplicationFiles_AsJSONIsOneObjectOnEachLine(t *testing.T) {
 	c := newShell(t)
-	c.server.Say("GET /cluster/replication/files", said(`{"files":[{"tenant":"acme","path":"/a","version":7,"size_bytes":5,"state":"lost","volume_ids":[3]},
-	 {"tenant":"acme","path":"/b","version":8,"size_bytes":6,"state":"lost","volume_ids":[3]}],"next_cursor":""}`), said(`{"files":[],"next_cursor":""}`))
+	c.server.Say("GET /cluster/replication/files", said(`{"files":[{"tenant":"acme","path":"/a","version":7,"size_bytes":5,"tier":1,"state":"lost","volume_ids":[3]},
+	 {"tenant":"acme","path":"/b","version":8,"size_bytes":6,"tier":1,"state":"lost","volume_ids":[3]}],"next_cursor":""}`), said(`{"files":[],"next_cursor":""}`))
 	t.Setenv("TIERCEL_TENANT", "zeta")
-	assert.Equal(t, `{"tenant":"acme","path":"/a","version":7,"size_bytes":5,"state":"lost","volume_ids":[3]}
-{"tenant":"acme","path":"/b","version":8,"size_bytes":6,"state":"lost","volume_ids":[3]}
+	assert.Equal(t, `{"tenant":"acme","path":"/a","version":7,"size_bytes":5,"tier":1,"state":"lost","volume_ids":[3]}
+{"tenant":"acme","path":"/b","version":8,"size_bytes":6,"tier":1,"state":"lost","volume_ids":[3]}
 `, c.must("replication", "files", "--output", "json", "--state", "lost", "--tenant", "acme"))
 	assert.Equal(t, "GET /cluster/replication/files?state=lost&tenant=acme", c.server.Asked[0].Line)
 	assert.Empty(t, c.must("replication", "files", "--output", "json"))

@@ -31,8 +31,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 				pressure = compaction.Squeezed
 			}
 		}
-		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) &&
-			!sealing[row.Tier] {
+		if compaction.OpenAtBackup(k.Cluster.GetPins(), row) && !sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "a backup holds it")
 		}
@@ -43,7 +42,8 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 			dueSince[row.Id] = ctx.Now()
 		}
 		// One volume of a tier at a time, so that another one takes its writes.
-		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter.Get(ctx)) && !sealing[row.Tier] {
+		if (pressure > compaction.Roomy || ctx.Now().Sub(dueSince[row.Id]) >= reclaimAfter.Get(ctx)) &&
+			!sealing[row.Tier] {
 			sealing[row.Tier] = true
 			k.sealOpen(ctx, r, row, "much of its content was deleted")
 		}
