@@ -39,7 +39,7 @@ func newCopies(t *testing.T, seed uint64) *copies {
 			c.damaged = append(c.damaged, m)
 		}
 	})
-	hears("node/master/foreman", func(ctx *runtime.Context, msg any) {
+	hears(messages.RepairPath, func(ctx *runtime.Context, msg any) {
 		if m, ok := msg.(*messages.AskBandwidth); ok {
 			c.asked = append(c.asked, m)
 			if c.grant != nil {
