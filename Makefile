@@ -138,11 +138,13 @@ race:
 	fi
 
 # Seeds outside the list. CONTRIBUTING.md describes the suites.
-SIMS := sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases
+SIMS := sim-repair sim-load sim-cluster sim-actors sim-space sim sim-links sim-locks sim-releases
 .PHONY: $(SIMS)
 sim:          SUITES :=
 sim-cluster:  SUITES := Cluster
 sim-actors:   SUITES := Actor|LinkActor|Merge
+sim-repair:   SUITES := Repair
+sim-load:     SUITES := Load
 sim-links:    SUITES := Link
 sim-space:    SUITES := Space
 sim-locks:    SUITES := Lock
@@ -151,9 +153,13 @@ $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'
 
+.PHONY: sim-coverage
+sim-coverage:
+	@GOGC=400 .ci/sim-coverage
+
 # Plays this many seeds of each target, starting at SOAK_SEED or at a random seed. xargs prints each command.
 RANDOM_SEEDS := sim-cluster SEEDS=80 sim-actors SEEDS=20 sim-space SEEDS=100 sim SEEDS=400 sim-links SEEDS=20 \
-	sim-locks SEEDS=20 sim-releases SEEDS=10
+	sim-locks SEEDS=20 sim-releases SEEDS=10 sim-repair SEEDS=60 sim-load SEEDS=100
 sim-random:
 	@echo $(RANDOM_SEEDS) | \
 		xargs -t -n 2 -P 2 make -s SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))

@@ -113,11 +113,15 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 		return
 	}
 	// Campaign again after a while until there is a leader: others may have forgotten the old one later than this node.
-	s.campaignAt = now.Add(againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick))
+	l.postponeCampaign(now)
 	l.raiseTerm(ctx)
 	if err := l.node.Campaign(); err != nil {
 		ctx.Log().Warn("this node cannot campaign", "error", err)
 	}
+}
+
+func (l *Log) postponeCampaign(now time.Time) {
+	l.silence.campaignAt = now.Add(againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick))
 }
 
 // outOfDate reports whether this node has lost its vote without knowing it. A master of a later term than this log

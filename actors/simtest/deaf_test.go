@@ -1,6 +1,9 @@
 package simtest
 
 import (
+	"log/slog"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,4 +46,24 @@ func TestStory_AMasterThatHearsNobodyIsReplacedAsSoonAsADeadOne(t *testing.T) {
 		// It falls silent when it has heard nobody for as long as the others then wait for it.
 		assert.Less(t, deaf, 2*mute+2*masterHeartbeatInterval, "one that nobody hears: %v", mute)
 	}
+}
+
+// A voter that campaigned right after its vote could depose the winner, and the failover took twice as long.
+func TestStory_AVoterGivesItsCandidateTimeToWin(t *testing.T) {
+	var log strings.Builder
+	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})
+	s := newProbeOf(t, Params{Seed: 1, Nodes: 3, Log: slog.New(handler)}).story
+	s.world.Run(10 * time.Second)
+	log.Reset()
+	s.world.Isolate(s.master().name)
+	voted := func() bool { return strings.Contains(log.String(), "cast MsgVote for") }
+	require.True(t, s.world.RunUntil(voted, time.Minute))
+	candidate := regexp.MustCompile(`node=(\S+) .*became candidate`).FindStringSubmatch(log.String())[1]
+
+	log.Reset()
+	s.hostOf(candidate).node.Pause(time.Second)
+	s.world.Run(masterHeartbeatInterval / 2)
+	assert.NotContains(t, log.String(), "is starting a new election")
+	s.world.Run(masterHeartbeatInterval)
+	assert.Contains(t, log.String(), "is starting a new election", "the candidate may be dead")
 }

@@ -34,8 +34,8 @@ func travellers() []protoreflect.MessageType {
 func targets(p *probe) []string {
 	out := []string{
 		"node", "node/member", "node/log", "node/catalog", messages.WorkerPath, messages.GatewayPath, "node/master",
-		"node/master/coordinator", "node/master/controller", "node/master/foreman", "node/master/compactor",
-		"node/master/bursar", "node/master/archivist", messages.RepairPath, messages.PlacementPath, "nobody", "",
+		messages.CoordinatorPath, messages.MembershipPath, messages.CompactionPath, messages.QuotasPath,
+		messages.ArchivePath, messages.RepairPath, messages.PlacementPath, "nobody", "",
 	}
 	for _, v := range p.story.catalogAt(0).Volumes() {
 		out = append(out, fmt.Sprintf("%s/volume/%d.%d", messages.WorkerPath, v.Id, v.Generation))
