@@ -341,6 +341,7 @@ proto:
 	go run ./internal/apidoc
 
 format:
+	@command -v gofmt >/dev/null || $(MISSING) "formatting" "gofmt"
 	@unformatted=$$(gofmt -l .); \
 	if [ -n "$$unformatted" ]; then echo "gofmt -w these files:"; echo "$$unformatted"; exit 1; fi
 

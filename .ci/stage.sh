@@ -4,6 +4,16 @@
 # A missing tool fails its check.
 export CI=true
 
+# Variables left over from debugging would narrow the checks.
+unset "${!TIERCEL_@}" "${!DRILL_@}" "${!PLANTED_@}"
+
+# .ci/tools installs boto3 for Debian's Python, which pyenv or a virtual environment may hide.
+if ! python3 -c 'import boto3' 2>/dev/null; then
+	mkdir -p bin/debian
+	ln -sf /usr/bin/python3 bin/debian/python3
+	PATH=$PWD/bin/debian:$PATH
+fi
+
 # minutes SECONDS prints a duration.
 minutes() { printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); }
 
