@@ -77,7 +77,8 @@ func existing(own string, replies []*messages.AskFoundingReply) (string, error) 
 func checkSettings(addresses []string, askedAt string, r *messages.AskFoundingReply) error {
 	if r.Address != askedAt { // a name may stand for several nodes
 		return model.Errorf(model.CodeConflict, op,
-			"the node at %s advertises itself as %s; write the same address in --join and in its --advertise",
+			"the node at %s advertises itself as %s; write the same address in --join and in its --advertise. "+
+				"If the name stands for several nodes, list each node instead, or start the first once without --join",
 			askedAt, r.Address)
 	}
 	if !slices.Equal(Addresses(r.Join), addresses) {

@@ -88,3 +88,10 @@ func TestDecide_RefusesAnotherListOfTheSameLength(t *testing.T) {
 	_, err := Decide("", addresses, r)
 	assert.Equal(t, model.CodeConflict, model.CodeOf(err))
 }
+
+func TestDecide_ExplainsHowToStartBehindASharedName(t *testing.T) {
+	addresses, r := waiting("all.example:8892")
+	r[0].Address = "10.0.0.1:8892"
+	_, err := Decide("", addresses, r)
+	assert.ErrorContains(t, err, "start the first once without --join")
+}
