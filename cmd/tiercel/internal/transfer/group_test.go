@@ -55,6 +55,13 @@ func TestPut_FindsClashesAmongManyFilesWithFewRequests(t *testing.T) {
 	assert.Less(t, s.Count("GET"), 2*listAfterChecks)
 }
 
+func TestPut_SendsALargeFileInOneRequestIfItsUploadIsGone(t *testing.T) {
+	s := clienttest.New(t) // it answers not_found for uploads in parts
+	sum := put(t, s, "/d", write(t, map[string]string{"a": strings.Repeat("1", resumableFile+1)}))
+	assert.True(t, sum.OK(), "%+v", sum.Failed)
+	assert.Equal(t, 1, s.Count("PUT"))
+}
+
 func TestGet_RestoresModesAndTimes(t *testing.T) {
 	const umask = 0o027
 	defer syscall.Umask(syscall.Umask(umask))

@@ -198,10 +198,11 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 }
 
 // needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: parts need quota in
-// addition to the file that they replace, and an upload has less room for metadata.
+// addition to the file that they replace, an upload has less room for metadata, and a concurrent put of the same local
+// file shares the upload and may complete it first.
 func needsOnePut(err error) bool {
 	code := model.CodeOf(err)
-	return code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument
+	return code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument || code == model.CodeNotFound
 }
 
 var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, " +
