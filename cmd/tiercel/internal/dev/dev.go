@@ -48,7 +48,7 @@ var diskTypes = [...]string{"nvme", "ssd", "hdd"}
 // Run starts the cluster, prints how to use it, and stops it when ctx ends. If a node exits, Run reports it and the
 // others continue.
 func Run(ctx context.Context, opt Options) error {
-	if err := checkFormat(opt.Dir, "node-*"); err != nil {
+	if err := checkFormat(opt.Dir); err != nil {
 		return err
 	}
 	c := &cluster{opt: opt, mu: new(sync.Mutex)}
@@ -62,10 +62,15 @@ func Run(ctx context.Context, opt Options) error {
 	return nil
 }
 
-// checkFormat returns an error if a directory that matches the pattern nodes has another format.
-func checkFormat(dir, nodes string) error {
-	versions, _ := fs.Glob(os.DirFS(dir), nodes+"/VERSION") // the pattern is valid
-	for _, name := range versions {
+// checkFormat returns an error if dir is, or contains, the directory of a node of another format.
+func checkFormat(dir string) error {
+	var found []string
+	// A VERSION file in dir itself is no sign of a node: many projects have one.
+	for _, pattern := range []string{"volumes", "node-*/VERSION", "site-*/node-*/VERSION"} {
+		names, _ := fs.Glob(os.DirFS(dir), pattern) // the pattern is valid
+		found = append(found, names...)
+	}
+	for _, name := range found {
 		node, err := vfs.NewDirFS(filepath.Join(dir, filepath.Dir(name)))
 		if err == nil {
 			_, err = datadir.IsNew(node)

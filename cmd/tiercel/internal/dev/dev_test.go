@@ -98,3 +98,14 @@ func TestChoosePorts_TheFirstNodeGetsThePreferredPortWhenItIsFree(t *testing.T) 
 	assert.Equal(t, preferred.HTTP, free[0].HTTP)
 	assert.Equal(t, []int{taken[0].RPC, taken[1].RPC}, []int{free[0].RPC, free[1].RPC})
 }
+
+func TestCheckFormat_FindsANodeInEachLayout(t *testing.T) {
+	for _, node := range []string{".", "node-2", "site-b/node-1"} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "VERSION"), []byte("2.0\n"), 0o600))
+		require.NoError(t, checkFormat(dir), "the VERSION of a project")
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, node, "volumes"), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, node, "VERSION"), []byte("1\n"), 0o600))
+		assert.Equal(t, model.ReasonFormat, model.ReasonOf(checkFormat(dir)), node)
+	}
+}

@@ -23,7 +23,7 @@ const linkName = "sites"
 // RunSites is Run for two clusters, with a one-way link from the first to the second. Under TLS they share one
 // authority and one token file, so that one shell can use both.
 func RunSites(ctx context.Context, opt Options) (err error) {
-	if err := checkFormat(opt.Dir, "site-*/node-*"); err != nil {
+	if err := checkFormat(opt.Dir); err != nil {
 		return err
 	}
 	var shared *secured
