@@ -267,8 +267,7 @@ func (g *Gateway) commit(ctx *runtime.Context, ops []*op) {
 		if o.command == nil {
 			o.command = o.build(o)
 			if o.command == nil {
-				g.fail(ctx, o,
-					model.Errorf(model.CodeConflict, "upload", "an earlier part of the upload failed; begin again"))
+				g.fail(ctx, o, uploadFailed())
 				continue
 			}
 			o.sequence = g.window.next()

@@ -168,9 +168,13 @@ func (g *Gateway) uploadOf(id uint64) (*upload, error) {
 			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
 	}
 	if u.failed {
-		return nil, model.Errorf(model.CodeConflict, "upload", "an earlier part of the upload failed; begin again")
+		return nil, uploadFailed()
 	}
 	return u, nil
+}
+
+func uploadFailed() error {
+	return model.Errorf(model.CodeUnavailable, "upload", "an earlier part of the upload failed; send the file again")
 }
 
 // replyPart replies to an UploadPart. An unknown outcome becomes a retryable error, because no part is visible before
@@ -285,10 +289,14 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.uploads)) {
 		u := g.uploads[id]
+		if len(g.lanes[uploadLane(u)]) > 0 {
+			u.lastActive = now // it waits for the cluster, not for its client
+			continue
+		}
 		if now.Sub(u.lastActive) >= g.cfg.UploadIdle {
 			u.failed = true
 		}
-		if !u.failed || len(g.lanes[uploadLane(u)]) > 0 || u.begun > g.window.low {
+		if !u.failed || u.begun > g.window.low {
 			continue // active, or its unanswered first part may still be applied
 		}
 		delete(g.uploads, id)

@@ -57,6 +57,7 @@ func (l *Log) dropReads(ctx *runtime.Context) {
 }
 
 func (l *Log) announce(ctx *runtime.Context) {
+	l.leaderless.reported = "" // this message replaces the reason, so it must be reported again
 	ctx.Send(ctx.Runtime().Local(messages.NodePath), &messages.LeadershipChanged{
 		Leader: string(l.nodeOf(ctx, l.leader)), Term: l.term, Leading: l.leading && !l.silence.cutOff,
 		OwnTermApplied: l.ownTermDone, Election: l.succession.election,

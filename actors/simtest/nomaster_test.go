@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
@@ -101,4 +102,18 @@ func TestStory_ANodeThatIsCutOffTakesNothingItKnewForTheTruth(t *testing.T) {
 	p.story.world.HealAll()
 	require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) > 0 }, 15*time.Second))
 	assert.Equal(t, "not_found", p.got[0].(*messages.StatReply).Error.GetCode(), "it was deleted meanwhile")
+}
+
+// Raft may step down after the log has explained why there is no master.
+func TestStory_AFormerMasterKeepsNamingTheMissingVoters(t *testing.T) {
+	s := newClusterProbe(t, 1, 3).story
+	for _, h := range s.hosts {
+		h.tune = func(opt *actors.Options) { opt.ElectionTicks = 500 }
+		h.node.Restart()
+	}
+	s.world.Run(20 * time.Second)
+	master := s.master()
+	s.world.Isolate(master.name)
+	s.world.Run(15 * time.Second)
+	assert.Contains(t, master.reason, "hears 1 of the 3 voters")
 }

@@ -62,3 +62,11 @@ func TestStory_AnUploadThatBeganUnheardIsGivenUp(t *testing.T) {
 	assert.Zero(t, p.quota().ReservedBytes)
 	assert.Empty(t, p.story.bad)
 }
+
+func TestStory_AnUploadThatWaitsForTheClusterIsNotIdle(t *testing.T) {
+	p := newProbe(t, 532)
+	upload := p.openUpload("/models/large", 2000)
+	p.host.node.Stall(messages.CoordinatorPath, 6*time.Second) // longer than UploadIdle
+	require.Nil(t, p.tryPart(upload, 0, 1000))
+	require.Nil(t, p.tryPart(upload, 1, 1000))
+}
