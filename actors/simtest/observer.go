@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/messages"
+	"tiercel/store/vfs"
 )
 
 // observer sees the messages of one process, and checks each action in the turn that takes it. A premature
@@ -19,23 +20,32 @@ type observer struct {
 	floors  map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
 	logged  uint64              // newest log index that was checked against the disk
 	pins    pinsWatch
+
+	reads      readMeter
+	mustRead   map[uint64]uint64 // by replica generation; see noteVerify
+	archives   bool
+	unarchived []uint64 // log indexes, oldest first
 }
 
 // exchange identifies a request and its reply.
 type exchange struct {
 	server, clientAddress, client, kind string
-	request                             uint64
+	request, volume                     uint64 // orders for a volume have no request number
 }
 
 func exchangeOf(server, client *actor.PID, m messages.Headed) exchange {
 	kind := strings.TrimSuffix(string(proto.MessageName(m).Name()), "Reply")
-	return exchange{server.Id, client.GetAddress(), client.GetId(), kind, m.GetHeader().GetRequest()}
+	x := exchange{server.Id, client.GetAddress(), client.GetId(), kind, m.GetHeader().GetRequest(), 0}
+	if order, ok := m.(interface{ GetVolume() uint64 }); ok && x.request == 0 {
+		x.volume = order.GetVolume()
+	}
+	return x
 }
 
-func newObserver(h *host) *observer {
+func newObserver(h *host, disk vfs.FS) *observer {
 	return &observer{
 		host: h, members: map[stream][]string{}, orders: map[exchange]receivedOrder{}, floors: map[exchange]uint64{},
-		pins: newPinsWatch(),
+		pins: newPinsWatch(), reads: readMeter{disk, map[string]uint64{}}, mustRead: map[uint64]uint64{},
 	}
 }
 
@@ -45,6 +55,7 @@ func isVolume(pid *actor.PID) bool { return path.Dir(pid.Id) == messages.WorkerP
 func (o *observer) Receiving(self, from *actor.PID, msg any) {
 	if m, ok := msg.(messages.Headed); ok && self.Id == messages.WorkerPath {
 		o.noteOrder(exchangeOf(self, from, m), m)
+		o.repeatOrder(self, from, m)
 	}
 	switch m := msg.(type) {
 	case *messages.OpenVolume:
@@ -55,6 +66,11 @@ func (o *observer) Receiving(self, from *actor.PID, msg any) {
 		o.checkDropCopy(m)
 	case *messages.Propose:
 		o.checkProposed(m)
+		o.checkDropsArchived(m)
+	case *messages.ApplyEntries:
+		o.noteEntries(m)
+	case *messages.VerifyCopy:
+		o.noteVerify(m)
 	case *messages.Stat, *messages.ReadIndex:
 		o.noteRead(exchangeOf(self, from, m.(messages.Headed)), o.story.watch.acknowledged)
 	case *messages.Lookup:
@@ -107,6 +123,12 @@ func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
 		o.checkFenced(m)
 	case *messages.SettleVolumeReply:
 		o.checkOnDisk(m.Volume, m.End)
+	case *messages.VerifyCopyReply:
+		o.checkVerified(m)
+	case *messages.JournalCovers:
+		if self.Id == messages.ArchivePath {
+			o.checkArchived(m.Index, "reports a journal up to")
+		}
 	case *messages.CommitReply:
 		o.noteCommitted(m)
 	case *messages.EntriesApplied:

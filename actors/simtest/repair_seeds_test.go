@@ -31,6 +31,10 @@ var repairFaults = []Fault{
 		}
 		s.drain()
 	}},
+	{"orders arrive twice", true, func(s *story) { s.repeating = true; s.drain() }},
+	{"the archive falls behind", true, func(s *story) {
+		s.masterOrAny().node.Stall(messages.ArchivePath, s.duration(time.Second, 8*time.Second))
+	}},
 	{"jobs are paused", true, func(s *story) { s.drain(); s.duringJob(s.pauseJob) }},
 	{"a job keeps crashing", true, func(s *story) { s.drain(); s.duringJob(s.crashJob) }},
 	{"power loss during a job", true, func(s *story) {

@@ -86,6 +86,7 @@ type story struct {
 	batches       bool // clients send some of their puts together
 	// pipelined: clients send some of their writes to one path without waiting for answers.
 	pipelined  bool
+	repeating  bool          // see repeatOrder
 	chaotic    bool          // messages are lost and reordered
 	chaosEnded time.Duration // when chaos last ended
 	quotas     bool          // an operator limits the clients' tenant
