@@ -161,19 +161,25 @@ func (o *observer) checkRaftPromises(frame *messages.RaftMessages) {
 		if proto.Unmarshal(data, &m) != nil || m.GetReject() {
 			continue
 		}
-		votes, confirms := m.GetType() == raftpb.MsgVoteResp, m.GetType() == raftpb.MsgAppResp
-		if !votes && (!confirms || m.GetIndex() <= o.logged) {
+		var vote, confirmed uint64
+		switch position := [2]uint64{m.GetTerm(), m.GetIndex()}; {
+		case m.GetType() == raftpb.MsgVote:
+			vote = m.GetFrom()
+		case m.GetType() == raftpb.MsgVoteResp:
+			vote = m.GetTo()
+		case m.GetType() == raftpb.MsgAppResp && position != o.logged:
+			confirmed, o.logged = m.GetIndex(), position
+		default:
 			continue
 		}
-		o.logged = max(o.logged, m.GetIndex())
 		log, disk, err := wal.Open(o.node.FS().Durable("log"), wal.Options{ReadOnly: true})
 		if err != nil {
 			o.story.violate("the log of %s would not survive a power loss: %v", o.name, err)
 			return
 		}
 		_ = log.Close() // it is in memory
-		if confirms && disk.Last < m.GetIndex() || disk.State.Term < m.GetTerm() ||
-			votes && disk.State.Term == m.GetTerm() && disk.State.Vote != m.GetTo() {
+		if disk.Last < confirmed || disk.State.Term < m.GetTerm() ||
+			vote != 0 && disk.State.Term == m.GetTerm() && disk.State.Vote != vote {
 			o.story.violate("%s sends %v before its log is durable: %+v", o.name, &m, *disk)
 		}
 	}

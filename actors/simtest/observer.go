@@ -18,7 +18,7 @@ type observer struct {
 	members map[stream][]string // of the volumes that this process has opened
 	orders  map[exchange]receivedOrder
 	floors  map[exchange]uint64 // of reads in flight: the newest acknowledged index when each began
-	logged  uint64              // newest log index that was checked against the disk
+	logged  [2]uint64           // term and index of the last confirmation that was checked
 	pins    pinsWatch
 
 	reads      readMeter

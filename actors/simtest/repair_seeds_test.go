@@ -54,6 +54,9 @@ func TestRepairSeeds(t *testing.T) {
 		return out.Fired
 	})
 	allFired(t, repairFaults, sum)
+	for _, effect := range []string{"snapshot damaged", "job paused", "byte flipped", "drop checked"} {
+		require.True(t, !sum.wholeList || sum.fired[effect] > 0, "never seen: %s", effect)
+	}
 }
 
 // soon calls f within two seconds, unless the faults have ended by then.
@@ -114,6 +117,7 @@ func (s *story) pauseJob(j *messages.JobRow) {
 func (s *story) keepResuming() {
 	s.world.At(3*time.Second, func() {
 		for _, j := range s.jobsIn(messages.JobState_PAUSED) {
+			s.count("job paused")
 			s.sendRequest(&messages.ChangeJob{Header: s.header(), Id: j.Id, To: messages.JobState_RUNNING})
 		}
 		s.keepResuming()

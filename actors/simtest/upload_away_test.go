@@ -66,7 +66,7 @@ func TestStory_AnUploadThatBeganUnheardIsGivenUp(t *testing.T) {
 func TestStory_AnUploadThatWaitsForTheClusterIsNotIdle(t *testing.T) {
 	p := newProbe(t, 532)
 	upload := p.openUpload("/models/large", 2000)
-	p.host.node.Stall(messages.CoordinatorPath, 6*time.Second) // longer than UploadIdle
+	p.host.node.Stall(messages.CatalogPath, 6*time.Second) // longer than UploadIdle
 	require.Nil(t, p.tryPart(upload, 0, 1000))
 	require.Nil(t, p.tryPart(upload, 1, 1000))
 }
