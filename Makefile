@@ -74,8 +74,8 @@ test: format size unit
 # The architecture test and the checks of generated files are Go tests like the others. They read all of the source, so
 # results are not cached. Planted bugs are only checked to fit the code.
 unit:
-	PLANTED_SHARE=none \
-		go test -vet=all -count=1 -timeout 20m $$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
+	go test -vet=all -count=1 -timeout 20m -skip TestPlantedBugsAreCaught \
+		$$(go list ./... | grep -v -e /internal/drill -e /actors/simtest$$)
 
 stories:
 	$(SIMULATE) -skip 'Seeds$$'

@@ -5,7 +5,7 @@
 export CI=true
 
 # Variables left over from debugging would narrow the checks.
-unset "${!TIERCEL_@}" "${!DRILL_@}" "${!PLANTED_@}"
+unset "${!TIERCEL_@}" "${!DRILL_@}"
 
 # .ci/tools installs boto3 for Debian's Python, which pyenv or a virtual environment may hide.
 if ! python3 -c 'import boto3' 2>/dev/null; then

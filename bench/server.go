@@ -51,7 +51,7 @@ func (r *rig) withServerIn(dir string, fn func(s *server) error, flags ...string
 		r.binary, "server", "--data-dir", s.data, "--http", "127.0.0.1:0", "--rpc", "127.0.0.1:0",
 		"--log-level", "warn", "--pprof", pprof,
 	}, flags...)
-	// The workloads request tiers explicitly, which needs a licence. Old binaries cannot issue one and need none.
+	// The workloads request tiers explicitly, which needs a licence. Not every measured program can issue one.
 	if license := filepath.Join(dir, "license.txt"); procs.IssueLicense(r.binary, "enterprise", license) == nil {
 		s.command = append(s.command, "--license", license)
 	}

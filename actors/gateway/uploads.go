@@ -190,7 +190,7 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 			u.begun = o.sequence
 		}
 	} else {
-		u.logID = result.Id
+		u.logID, u.lastActive = result.Id, ctx.Now()
 		u.staged++
 		u.hold(g.volumeOf(o))
 	}
@@ -290,8 +290,7 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	for _, id := range slices.Sorted(maps.Keys(g.uploads)) {
 		u := g.uploads[id]
 		if len(g.lanes[uploadLane(u)]) > 0 {
-			u.lastActive = now // it waits for the cluster, not for its client
-			continue
+			continue // it waits for the cluster, not for its client
 		}
 		if now.Sub(u.lastActive) >= g.cfg.UploadIdle {
 			u.failed = true

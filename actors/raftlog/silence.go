@@ -22,6 +22,7 @@ import (
 type silence struct {
 	leaderAt   time.Time // when the leader was heard last
 	campaignAt time.Time // zero: no campaign is due
+	votedAt    time.Time // when this node last voted for another
 	lost       uint64    // Raft id of the leader that fell silent
 	ranks      map[uint64]uint32
 	epoch      uint64 // term of the master that sent the ranks
@@ -109,19 +110,17 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 		}
 		s.campaignAt = now.Add(election.CampaignDelay(l.rank(), l.cfg.Tick))
 	}
-	if now.Before(s.campaignAt) {
+	// A campaign right after a vote could depose the candidate that this node has just elected.
+	again := againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick)
+	if now.Before(s.campaignAt) || now.Sub(s.votedAt) < again {
 		return
 	}
 	// Campaign again after a while until there is a leader: others may have forgotten the old one later than this node.
-	l.postponeCampaign(now)
+	s.campaignAt = now.Add(again)
 	l.raiseTerm(ctx)
 	if err := l.node.Campaign(); err != nil {
 		ctx.Log().Warn("this node cannot campaign", "error", err)
 	}
-}
-
-func (l *Log) postponeCampaign(now time.Time) {
-	l.silence.campaignAt = now.Add(againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick))
 }
 
 // outOfDate reports whether this node has lost its vote without knowing it. A master of a later term than this log

@@ -47,9 +47,9 @@ func (p *trickling) requireRecoverable(index uint64) {
 // TestMergeSeeds interrupts merges of the journal at random moments, while compaction removes the replaced segments.
 func TestMergeSeeds(t *testing.T) {
 	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
-		p := newTrickling(t, Params{
+		p := newTrickling(t, observed(Params{
 			Seed: seed, Nodes: 3 + int(seed%2), StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
-		})
+		}))
 		s, random := p.story, p.story.world.Rand()
 		for range 8 {
 			run, master := p.untilMerge(), s.master()

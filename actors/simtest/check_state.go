@@ -21,6 +21,17 @@ type watched struct {
 	acknowledged uint64 // newest log index whose outcome a master has sent
 }
 
+// stream identifies the appends to one generation of a volume.
+type stream struct{ volume, generation uint64 }
+
+// streamWatch is what the members of a volume have said about a stream.
+type streamWatch struct {
+	shipped  map[uint64]uint32 // checksum of each record that the primary has replicated, by offset
+	appended map[uint64]uint32 // header checksum of each record that the primary has acknowledged, by offset
+	promised map[string]uint64 // durable end, by node
+	fenced   map[string]uint64 // end that the master was given, by node
+}
+
 // at is a position in the log. After a manual takeover, the same index can exist in two generations.
 type at struct{ generation, index uint64 }
 
@@ -33,7 +44,7 @@ func newWatched() watched {
 
 // keepWatch checks every catalog and every worker's epoch in short intervals.
 func (s *story) keepWatch() {
-	if s.params.Knobs != nil {
+	if s.params.observe != nil {
 		return // the observer checks after each batch of entries
 	}
 	s.world.At(7*time.Millisecond, func() {

@@ -147,23 +147,3 @@ func (s *story) scrubAll() {
 	}
 	s.scrubbed = true
 }
-
-// repeatOrder may deliver an order of repair again, like a retry that arrives during the work or long after it.
-func (o *observer) repeatOrder(worker, from *actor.PID, m proto.Message) {
-	switch m.(type) {
-	case *messages.SettleVolume, *messages.VerifyCopy, *messages.DropCopy:
-	default:
-		return
-	}
-	s, process := o.story, o.node.Runtime()
-	if !s.repeating || s.world.Rand().IntN(2) == 0 {
-		return
-	}
-	m = proto.Clone(m)
-	s.world.At(4*time.Second>>s.world.Rand().IntN(16), func() {
-		if !s.faultsEnded && o.node.Up() && o.node.Runtime() == process {
-			s.count("order repeated")
-			process.(runtime.Host).System().Root.RequestWithCustomSender(worker, m, from)
-		}
-	})
-}

@@ -79,19 +79,17 @@ func (s *story) addHostWith(disk *vfs.MemFS) *host {
 // boot opens the data directory and starts the actor tree.
 func (h *host) boot(rt runtime.Runtime) error {
 	h.ready, h.catalog, h.data, h.since = false, nil, nil, h.story.world.Elapsed()
-	o := newObserver(h, rt.FS())
-	data, err := actors.OpenData(o.reads, randomReader{h.story.random}, h.number > 1)
+	disk := rt.FS()
+	if observe := h.story.params.observe; observe != nil {
+		disk = observe(h, rt)
+	}
+	data, err := actors.OpenData(disk, randomReader{h.story.random}, h.number > 1)
 	if err != nil {
 		return err
 	}
 	h.data = data
 	data.LogSegmentBytes = 2 << 10 // so that truncation has something to drop
-	if h.story.params.Knobs != nil {
-		sim.Observe(rt, o)
-	}
-	opt := h.options(rt)
-	o.archives = opt.ArchiveEvery > 0
-	_, err = actors.Start(rt, data, opt)
+	_, err = actors.Start(rt, data, h.options(rt))
 	if err == nil && h.story.booted != nil {
 		return h.story.booted(h, rt)
 	}

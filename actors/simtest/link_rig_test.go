@@ -88,10 +88,10 @@ func newTwoSites(t *testing.T, p linkParams) *twoSites {
 	w.published = map[string]string{}
 	for i, s := range w.sites() {
 		nodes := max(1, p.nodes[i])
-		s.story = newStory(Params{
+		s.story = newStory(observed(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(), ArchiveEvery: time.Second,
 			StoredIndex: p.storedIndex, Knobs: p.knobs,
-		})
+		}))
 		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.booted, s.limited = s.name+"-", 1000*i, s.boot, false

@@ -16,11 +16,11 @@ import (
 
 // storm is the standard run: every fault, a few at a time.
 func storm(seed uint64) Params {
-	return Params{
+	return observed(Params{
 		Seed: seed, Log: replayLog(), Trace: replayTrace(), Clients: 3, Operations: 25, Horizon: 6 * time.Second,
 		Faults: mustFaults(1), FaultCount: 1 + int(seed%6), Upgrade: seed%5 == 2,
 		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
-	}
+	})
 }
 
 // Each seed is played twice and must give the same trace.
@@ -65,11 +65,11 @@ func cluster(seed uint64) Params {
 	if seed%101 == 0 {
 		nodes = 20
 	}
-	return Params{
+	return observed(Params{
 		Seed: seed, Nodes: nodes, Log: replayLog(), Trace: replayTrace(), Clients: 4, Operations: 40,
 		Horizon: 12 * time.Second, Faults: mustFaults(nodes), FaultCount: 1 + int(seed%8), Upgrade: seed%5 == 2,
 		StoredIndex: usesStoredIndex(seed), Knobs: seedKnobs(),
-	}
+	})
 }
 
 func TestClusterSeeds(t *testing.T) {
@@ -81,6 +81,8 @@ func TestClusterSeeds(t *testing.T) {
 		return a.Fired
 	})
 	if sum.seeds >= 60 {
+		assert.NotZero(t, sum.fired["acknowledgement checked"], "the observer saw nothing")
+		assert.NotZero(t, sum.fired["message delayed"], "no kind of message was ever delayed")
 		assert.NotZero(t, sum.fired["volume dropped"], "compaction never dropped a volume")
 		assert.NotZero(t, sum.fired["byte flipped"], "no copy was ever damaged")
 		assert.NotZero(t, sum.fired["worker becomes DECOMMISSIONED"], "no worker was ever gone for long")

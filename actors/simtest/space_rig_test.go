@@ -83,10 +83,10 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 	}
 	for i, s := range w.sites() {
 		nodes := [2]int{p.nodes, 1}[i]
-		s.story = newStory(Params{
+		s.story = newStory(observed(Params{
 			Seed: 2*p.seed + uint64(i), Nodes: nodes, Log: replayLog(), Trace: replayTrace(),
 			StoredIndex: p.storedIndex, Knobs: p.knobs,
-		})
+		}))
 		t.Cleanup(s.closeIndexes)
 		w.world, s.world, s.fired = w.a.world, w.a.world, w.a.fired
 		s.prefix, s.places, s.limited = s.name+"-", 1000*i, false

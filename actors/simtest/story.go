@@ -13,6 +13,7 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/license"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 )
 
 // Params of one run. The zero Faults is a run without any.
@@ -24,9 +25,10 @@ type Params struct {
 	NoFailover bool          // one voter and a standby, whatever the number of nodes
 	History    bool          // nodes keep a history, and each counts one request for each report
 	NoArchive  bool          // turns the catalog archive off
-	// Knobs matches the names of the limits that the seed may vary (runtime.Knob). It also turns on the checks of each
-	// action (observer.go). nil is for scripted stories, which rely on the usual limits and may forge messages.
+	// Knobs matches the names of the limits that the seed may vary (runtime.Knob). nil: none.
 	Knobs *regexp.Regexp
+	// observe, if not nil, attaches further checkers to a starting process, and returns the disk that it must use.
+	observe func(*host, runtime.Runtime) vfs.FS
 	// StoredIndex gives every second node, from the first on, an index on Pebble.
 	StoredIndex bool
 	// ArchiveEvery is the pause between two pieces of the journal; 0: a short one.

@@ -130,14 +130,22 @@ func (p *pipeline) follower(ctx *runtime.Context, s stream) *actor.PID {
 // the window until the other volumes time out, too. The primary watches the copy itself.
 func (p *pipeline) onCopyClosed(ctx *runtime.Context, m *actor.Terminated) {
 	i := slices.IndexFunc(p.watched, func(s stream) bool { return p.workerPath+"/"+s.name() == m.Who.GetId() })
-	if i >= 0 {
-		p.release(p.watched[i], math.MaxUint64)
-		p.watched = slices.Delete(p.watched, i, i+1)
+	if i < 0 {
+		return
+	}
+	if m.Why != actor.TerminatedReason_AddressTerminated { // after a reconnect, the copy may still take them
+		p.discard(p.watched[i])
 		p.flush(ctx)
 	}
+	p.watched = slices.Delete(p.watched, i, i+1)
 }
 
-// release removes the batches of a stream up to an offset.
+func (p *pipeline) discard(s stream) {
+	p.queue = slices.DeleteFunc(p.queue, func(t *transfer) bool { return t.stream == s })
+	p.release(s, math.MaxUint64)
+}
+
+// release removes the batches of a stream from the window, up to an offset.
 func (p *pipeline) release(s stream, end uint64) {
 	done := func(t *transfer) bool { return t.stream == s && t.end <= end }
 	for _, t := range p.flight {
@@ -145,7 +153,7 @@ func (p *pipeline) release(s stream, end uint64) {
 			p.flightBytes -= t.end - t.offset
 		}
 	}
-	p.queue, p.flight = slices.DeleteFunc(p.queue, done), slices.DeleteFunc(p.flight, done)
+	p.flight = slices.DeleteFunc(p.flight, done)
 }
 
 // onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
@@ -155,7 +163,7 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 		return
 	}
 	if m.Error != nil {
-		p.release(s, math.MaxUint64)
+		p.discard(s)
 	} else {
 		p.release(s, m.Watermark)
 	}

@@ -35,9 +35,9 @@ func TestCI_AFailedTargetFailsTheRun(t *testing.T) {
 }
 
 func TestCI_TheCallersVariablesDoNotNarrowTheChecks(t *testing.T) {
-	stubs := map[string]string{"go": "", "python3": "", "make": `test -z "$PLANTED_SHARE$TIERCEL_KNOBS$DRILL_ROUNDS"`}
+	stubs := map[string]string{"go": "", "python3": "", "make": `test -z "$TIERCEL_KNOBS$DRILL_ROUNDS"`}
 	for _, command := range []string{".ci/run", ".ci/soak planted"} {
-		out, err := runCI(t, stubs, "PLANTED_SHARE=none TIERCEL_KNOBS=none DRILL_ROUNDS=0 "+command)
+		out, err := runCI(t, stubs, "TIERCEL_KNOBS=none DRILL_ROUNDS=0 "+command)
 		assert.NoError(t, err, out)
 	}
 }

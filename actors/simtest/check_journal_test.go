@@ -34,7 +34,7 @@ func (o *observer) noteEntries(m *messages.ApplyEntries) {
 
 // checkArchived checks that the archive has the entries up to index that a recovery needs.
 func (o *observer) checkArchived(index uint64, action string) {
-	if !o.archives || o.catalog == nil || o.catalog.Applied() < index || !o.isNewest() {
+	if o.story.params.NoArchive || o.catalog == nil || o.catalog.Applied() < index || !o.isNewest() {
 		return
 	}
 	end := o.archivedUpTo()

@@ -17,17 +17,6 @@ import (
 
 // This file checks invariants 1 and 6 at each acknowledgement, against what the disk would keep in a power loss.
 
-// stream identifies the appends to one generation of a volume.
-type stream struct{ volume, generation uint64 }
-
-// streamWatch is what the members of a volume have said about a stream.
-type streamWatch struct {
-	shipped  map[uint64]uint32 // checksum of each record that the primary has replicated, by offset
-	appended map[uint64]uint32 // header checksum of each record that the primary has acknowledged, by offset
-	promised map[string]uint64 // durable end, by node
-	fenced   map[string]uint64 // end that the master was given, by node
-}
-
 func (s *story) streamOf(id stream) *streamWatch {
 	if s.watch.streams[id] == nil {
 		s.watch.streams[id] = &streamWatch{

@@ -3,10 +3,13 @@ package simtest
 import (
 	"path"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/runtime"
+	"tiercel/actors/runtime/sim"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -23,8 +26,7 @@ type observer struct {
 
 	reads      readMeter
 	mustRead   map[uint64]uint64 // by replica generation; see noteVerify
-	archives   bool
-	unarchived []uint64 // log indexes, oldest first
+	unarchived []uint64          // log indexes, oldest first
 }
 
 // exchange identifies a request and its reply.
@@ -40,6 +42,18 @@ func exchangeOf(server, client *actor.PID, m messages.Headed) exchange {
 		x.volume = order.GetVolume()
 	}
 	return x
+}
+
+// observed turns the observer on for a seed. Scripted stories have no knobs and no observer: they may forge messages.
+func observed(p Params) Params {
+	if p.Knobs != nil {
+		p.observe = func(h *host, rt runtime.Runtime) vfs.FS {
+			o := newObserver(h, rt.FS())
+			sim.Observe(rt, o)
+			return o.reads
+		}
+	}
+	return p
 }
 
 func newObserver(h *host, disk vfs.FS) *observer {
@@ -138,3 +152,23 @@ func (o *observer) Sending(self, to *actor.PID, msg proto.Message) {
 
 // Renumbered implements runtime.Tracer.
 func (o *observer) Renumbered(_, _ *actor.PID, _, _ uint64) {}
+
+// repeatOrder may deliver an order of repair again, like a retry that arrives during the work or long after it.
+func (o *observer) repeatOrder(worker, from *actor.PID, m proto.Message) {
+	switch m.(type) {
+	case *messages.SettleVolume, *messages.VerifyCopy, *messages.DropCopy:
+	default:
+		return
+	}
+	s, process := o.story, o.node.Runtime()
+	if !s.repeating || s.world.Rand().IntN(2) == 0 {
+		return
+	}
+	m = proto.Clone(m)
+	s.world.At(4*time.Second>>s.world.Rand().IntN(16), func() {
+		if !s.faultsEnded && o.node.Up() && o.node.Runtime() == process {
+			s.count("order repeated")
+			process.(runtime.Host).System().Root.RequestWithCustomSender(worker, m, from)
+		}
+	})
+}
