@@ -164,9 +164,14 @@ sim-random:
 	@echo $(RANDOM_SEEDS) | \
 		xargs -t -n 2 -P 2 make -s SEED=$(or $(SOAK_SEED),$$(od -An -N4 -tu4 /dev/urandom | tr -d ' '))
 
+# A network namespace cannot reach the module proxy.
+.PHONY: modules
+modules:
+	go mod download
+
 # Partitions of real processes by a packet filter, in a separate network namespace;
 # it needs root and iptables.
-drill-partitions:
+drill-partitions: modules
 	@if unshare -n iptables -L >/dev/null 2>&1; then \
 		unshare -n sh -c 'ip link set lo up && \
 			go test -count=1 -timeout 20m -tags $(TAGS),partitions -run TestPartition -v $(DRILLS)'; \
@@ -176,7 +181,7 @@ drill-partitions:
 
 # The commands of README.md. They use the default ports, so they get a network namespace where that is possible.
 .PHONY: drill-readme
-drill-readme:
+drill-readme: modules
 	@export PYTHON='$(PYTHON)'; \
 	test="go test -vet=off -count=1 -tags $(TAGS),readme -run TestReadme $(DRILLS)"; \
 	if unshare -n ip link set lo up 2>/dev/null; then unshare -n sh -c "ip link set lo up && $$test"; else $$test; fi
