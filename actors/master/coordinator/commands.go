@@ -19,6 +19,8 @@ type proposal struct {
 	to     *actor.PID // gets the outcome
 	id     uint64     // number that the sender gave it
 	since  time.Time
+	write  write
+	held   bool // its outcome waits for the standby
 	waits  waits
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
@@ -39,6 +41,10 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 	to, now, date, bytes := ctx.Sender(), ctx.Now(), ctx.WallClock().UnixMilli(), 0
 	running := c.expiry.runningMs(now)
 	for _, cmd := range m.Commands {
+		w := write{cmd.GetSession(), cmd.GetSequence()}
+		if c.redundant(ctx, w) {
+			continue
+		}
 		own, refusal := c.admit(ctx, cmd)
 		if refusal != nil {
 			refusal.Proposal = cmd.GetProposal()
@@ -49,8 +55,11 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		}
 		c.next++
 		c.proposals[c.next] = &proposal{
-			to: to, id: cmd.Proposal, since: now, waits: waitsFor(cmd), effect: effectOf(cmd),
+			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil,
+		}
+		if w.session != 0 {
+			c.repeats.inFlight[w] = c.next
 		}
 		c.arrived(cmd)
 		own = messages.CopyCommand(own)
@@ -134,15 +143,18 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		if !ok {
 			continue
 		}
+		if !o.Dropped && o.Proposal > c.repeats.applied {
+			c.repeats.applied, c.repeats.activeAt = o.Proposal, now
+		}
 		c.applyQuotaOutcome(p, o)
 		if p.frees && o.Result.GetCode() == "" && !o.Result.GetCreated() {
 			c.freedAt = max(c.freedAt, o.Index)
 		}
 		if c.mustWait(p, o) {
-			c.held = append(c.held, o)
+			c.held, p.held = append(c.held, o), true
 			continue
 		}
-		delete(c.proposals, o.Proposal)
+		c.forget(o.Proposal)
 		if !o.Dropped {
 			ctx.Meters().Commit.Observe(now.Sub(p.since).Seconds())
 		}

@@ -40,6 +40,7 @@ type Coordinator struct {
 	cfg       Config
 	proposals map[uint64]*proposal // by the coordinator's number
 	next      uint64
+	repeats   repeats
 	since     time.Time // when it began
 
 	*workers.View // shared with volumes
@@ -86,6 +87,7 @@ const newcomersPause = 100 * time.Millisecond
 func New(cfg Config) *Coordinator {
 	c := &Coordinator{
 		cfg: cfg, View: workers.NewView(), proposals: make(map[uint64]*proposal), reason: "the master has just started",
+		repeats: repeats{inFlight: make(map[write]uint64)},
 		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},

@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"maps"
-
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 )
@@ -12,7 +10,11 @@ import (
 func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
 	old := ctx.Now().Add(-propose.Timeout)
-	maps.DeleteFunc(c.proposals, func(_ uint64, p *proposal) bool { return p.since.Before(old) })
+	for number, p := range c.proposals {
+		if p.since.Before(old) {
+			c.forget(number)
+		}
+	}
 	c.maintainQuotas(ctx)
 	c.raiseVersion(ctx)
 	c.volumes.Reconcile(ctx)

@@ -18,6 +18,8 @@ var (
 	maxReplyItems = runtime.NewKnob("coordinator.maxReplyItems", 2000, 1)
 	// maxProposeBytes bounds the commands of one Propose, which stays on this node.
 	maxProposeBytes = runtime.NewKnob("coordinator.maxProposeBytes", 8<<20, 1)
+	// probeLogAfter is how long the log must have applied no proposal before a command in flight is proposed again.
+	probeLogAfter = runtime.NewKnob("coordinator.probeLogAfter", time.Second, 50*time.Millisecond)
 	// expiryTimeout is how long an Expire may be without an outcome before the next one is proposed.
 	expiryTimeout = runtime.NewKnob("coordinator.expiryTimeout", time.Second, 10*time.Millisecond)
 	// maxAnnouncedPeers bounds the changes in one announcement, which goes to every node twice a second. If there are
