@@ -24,6 +24,7 @@ const usage = `usage: bench <command> [flags]
   fairness   one tenant alone, and competing with slow uploads and idle connections
   master     what thousands of simulated workers cost the master
   link       two linked clusters: lag, throughput, cost for clients
+  network    large files on limited links, compared with plain TCP (needs root)
   releases   the time to publish a release, and to load a model compared with curl
 
 bench <command> -h lists the flags.
@@ -75,6 +76,8 @@ func run(ctx context.Context, w io.Writer, arguments []string) error {
 		return masterCommand(ctx, w, rest)
 	case "link":
 		return linkCommand(ctx, w, rest)
+	case "network":
+		return networkCommand(ctx, w, rest)
 	case "releases":
 		return releasesCommand(ctx, w, rest)
 	case "echo": // the baseline's child

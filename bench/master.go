@@ -34,7 +34,7 @@ func (s *sizes) Set(text string) error {
 	for word := range strings.SplitSeq(text, ",") {
 		n, err := strconv.Atoi(strings.TrimSpace(word))
 		if err != nil || n < 1 {
-			return fmt.Errorf("%q is not a number of workers", word)
+			return fmt.Errorf("%q is not a number above zero", word)
 		}
 		*s = append(*s, n)
 	}

@@ -9,8 +9,11 @@ func (o *Options) scheme() string {
 	return "http"
 }
 
-// transport returns a transport that uses Token and TLS, or nil if neither is set.
+// transport returns a transport that uses Token, TLS and Network, or nil if none is set.
 func (o *Options) transport() http.RoundTripper {
+	if o.Network != nil {
+		return &bearer{o.Token, &http.Transport{TLSClientConfig: o.TLS, DialContext: o.Network.Client.Dial}}
+	}
 	if o.Token == "" && o.TLS == nil {
 		return nil
 	}

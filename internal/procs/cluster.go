@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,6 +34,8 @@ type Options struct {
 	Unjoined bool
 	// IP is the address on which all listen; empty: 127.0.0.1.
 	IP string
+	// Network, if set, runs each node on one of its hosts, with equal disks and racks. Requests come from its client.
+	Network *Network
 	// FirstUID runs node n as user FirstUID+n, so that a packet filter can tell the nodes apart. With 0, all run as the
 	// caller. It needs root.
 	FirstUID uint32
@@ -50,6 +53,8 @@ type Cluster struct {
 	quick  *http.Client // for polling
 	Nodes  []*Node
 	later  []*Node
+	// Rejected counts the attempts of Upload and Download that were rejected as overloaded.
+	Rejected atomic.Int64
 }
 
 // Build compiles tiercel into dir and returns the path of the binary. It uses the Makefile's flags and cache.
@@ -152,6 +157,9 @@ func Move(nodes ...*Node) error {
 	}
 	for i, n := range nodes {
 		ip := cmp.Or(n.cluster.opt.IP, "127.0.0.1")
+		if host := n.host(); host != nil {
+			ip = host.IP
+		}
 		n.HTTP, n.RPC = net.JoinHostPort(ip, strconv.Itoa(ports[2*i])), net.JoinHostPort(ip, strconv.Itoa(ports[2*i+1]))
 	}
 	return nil

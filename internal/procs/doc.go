@@ -1,4 +1,4 @@
-// Package procs runs clusters of real server processes on loopback, for drills
+// Package procs runs clusters of real server processes on loopback or on a Network with limited links, for drills
 // and benchmarks: it builds the binary, starts, kills, pauses and restarts nodes,
 // finds the master, and keeps a load of writers that know what was acknowledged.
 //

@@ -77,15 +77,28 @@ func (n *Node) Start() error {
 			return err
 		}
 	}
-	p, err := Launch(cmd)
-	n.process.Store(p)
-	return err
+	return n.host().Do(func() error {
+		p, err := Launch(cmd)
+		n.process.Store(p)
+		return err
+	})
+}
+
+// host returns the node's host, or nil if the cluster has no Network.
+func (n *Node) host() *Host {
+	if network := n.cluster.opt.Network; network != nil {
+		return network.Hosts[n.number-1]
+	}
+	return nil
 }
 
 func (n *Node) args() []string {
 	args := []string{
 		"server", "--data-dir", n.dir, "--http", n.HTTP, "--rpc", n.RPC, "--host", fmt.Sprintf("host-%d", n.number),
 		"--rack", fmt.Sprintf("rack-%d", n.number%2), "--disk-type", diskTypes[n.number%len(diskTypes)],
+	}
+	if n.host() != nil {
+		args = append(args, "--insecure", "--rack", "rack-1", "--disk-type", "ssd")
 	}
 	join := n.Join
 	if join == nil && n.number > 1 && !n.cluster.opt.Unjoined {
