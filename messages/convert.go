@@ -73,7 +73,9 @@ func (r *CommandResult) Err(op string) error {
 }
 
 // ReplyHeader names the request that is answered.
-func ReplyHeader(h *Header) *Header { return &Header{Request: h.GetRequest()} }
+func ReplyHeader(h *Header) *Header {
+	return &Header{Request: h.GetRequest(), Background: h.GetBackground()}
+}
 
 // RefusedAnswer answers a lookup with an error. Each kind of item has a kind of answer with the same name.
 func RefusedAnswer(item *LookupItem, e *Error) *LookupAnswer {

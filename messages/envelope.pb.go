@@ -23,14 +23,68 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Priority int32
+
+const (
+	Priority_PRIORITY_CONTROL    Priority = 0
+	Priority_PRIORITY_CLIENT     Priority = 1
+	Priority_PRIORITY_BACKGROUND Priority = 2
+)
+
+// Enum value maps for Priority.
+var (
+	Priority_name = map[int32]string{
+		0: "PRIORITY_CONTROL",
+		1: "PRIORITY_CLIENT",
+		2: "PRIORITY_BACKGROUND",
+	}
+	Priority_value = map[string]int32{
+		"PRIORITY_CONTROL":    0,
+		"PRIORITY_CLIENT":     1,
+		"PRIORITY_BACKGROUND": 2,
+	}
+)
+
+func (x Priority) Enum() *Priority {
+	p := new(Priority)
+	*p = x
+	return p
+}
+
+func (x Priority) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Priority) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_envelope_proto_enumTypes[0].Descriptor()
+}
+
+func (Priority) Type() protoreflect.EnumType {
+	return &file_messages_envelope_proto_enumTypes[0]
+}
+
+func (x Priority) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Priority.Descriptor instead.
+func (Priority) EnumDescriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{0}
+}
+
 // The only registered type on the wire: an unknown inner type is refused, not a crash.
 type Envelope struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // full protobuf name of the inner message
-	Payload       []byte                 `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
-	Origin        string                 `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`            // node
-	Incarnation   uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the origin
-	To            uint32                 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`                   // mark of the node it is for; 0: any node at the address
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Type        string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"` // full protobuf name of the inner message
+	Payload     []byte                 `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	Origin      string                 `protobuf:"bytes,3,opt,name=origin,proto3" json:"origin,omitempty"`            // node
+	Incarnation uint64                 `protobuf:"varint,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the origin
+	To          uint32                 `protobuf:"varint,5,opt,name=to,proto3" json:"to,omitempty"`                   // mark of the node it is for; 0: any node at the address
+	// For the sending side of the bulk transport.
+	Parts         [][]byte `protobuf:"bytes,6,rep,name=parts,proto3" json:"parts,omitempty"`      // the payload, in pieces that refer to the content instead of copying it
+	Request       uint64   `protobuf:"varint,7,opt,name=request,proto3" json:"request,omitempty"` // of the inner message's header
+	Priority      Priority `protobuf:"varint,8,opt,name=priority,proto3,enum=tiercel.v1.Priority" json:"priority,omitempty"`
+	Ordered       bool     `protobuf:"varint,9,opt,name=ordered,proto3" json:"ordered,omitempty"` // it must not overtake the ordered messages between the same actors
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -100,15 +154,47 @@ func (x *Envelope) GetTo() uint32 {
 	return 0
 }
 
-// One message of the bulk lane, which uses a dedicated connection.
+func (x *Envelope) GetParts() [][]byte {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+func (x *Envelope) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
+func (x *Envelope) GetPriority() Priority {
+	if x != nil {
+		return x.Priority
+	}
+	return Priority_PRIORITY_CONTROL
+}
+
+func (x *Envelope) GetOrdered() bool {
+	if x != nil {
+		return x.Ordered
+	}
+	return false
+}
+
+// A frame of the bulk transport (actors/runtime/bulk). The frames after the first of a message have no addresses, and
+// only the payload in their envelope.
 type BulkFrame struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`                                    // path of an actor of the receiver
-	SenderAddress string                 `protobuf:"bytes,2,opt,name=sender_address,json=senderAddress,proto3" json:"sender_address,omitempty"` // empty: none
-	SenderPath    string                 `protobuf:"bytes,3,opt,name=sender_path,json=senderPath,proto3" json:"sender_path,omitempty"`
-	Envelope      *Envelope              `protobuf:"bytes,4,opt,name=envelope,proto3" json:"envelope,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Target         string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`                                    // path of an actor of the receiver
+	SenderAddress  string                 `protobuf:"bytes,2,opt,name=sender_address,json=senderAddress,proto3" json:"sender_address,omitempty"` // empty: none
+	SenderPath     string                 `protobuf:"bytes,3,opt,name=sender_path,json=senderPath,proto3" json:"sender_path,omitempty"`
+	Envelope       *Envelope              `protobuf:"bytes,4,opt,name=envelope,proto3" json:"envelope,omitempty"`                                    // absent if the frame is only a ping
+	Message        uint64                 `protobuf:"varint,5,opt,name=message,proto3" json:"message,omitempty"`                                     // number of the message
+	RemainingBytes uint64                 `protobuf:"varint,6,opt,name=remaining_bytes,json=remainingBytes,proto3" json:"remaining_bytes,omitempty"` // of its payload, in later frames
+	Ping           *BulkPing              `protobuf:"bytes,7,opt,name=ping,proto3" json:"ping,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BulkFrame) Reset() {
@@ -169,14 +255,283 @@ func (x *BulkFrame) GetEnvelope() *Envelope {
 	return nil
 }
 
+func (x *BulkFrame) GetMessage() uint64 {
+	if x != nil {
+		return x.Message
+	}
+	return 0
+}
+
+func (x *BulkFrame) GetRemainingBytes() uint64 {
+	if x != nil {
+		return x.RemainingBytes
+	}
+	return 0
+}
+
+func (x *BulkFrame) GetPing() *BulkPing {
+	if x != nil {
+		return x.Ping
+	}
+	return nil
+}
+
+// Asks for a BulkAck.
+type BulkPing struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replying      []*Requests            `protobuf:"bytes,1,rep,name=replying,proto3" json:"replying,omitempty"`       // the receiver's requests whose replies are queued or in transit
+	Cancelled     []*Requests            `protobuf:"bytes,2,rep,name=cancelled,proto3" json:"cancelled,omitempty"`     // the sender's requests whose replies are no longer wanted
+	Aborted       []uint64               `protobuf:"varint,3,rep,packed,name=aborted,proto3" json:"aborted,omitempty"` // messages on this connection that will not be completed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BulkPing) Reset() {
+	*x = BulkPing{}
+	mi := &file_messages_envelope_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BulkPing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BulkPing) ProtoMessage() {}
+
+func (x *BulkPing) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_envelope_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BulkPing.ProtoReflect.Descriptor instead.
+func (*BulkPing) Descriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BulkPing) GetReplying() []*Requests {
+	if x != nil {
+		return x.Replying
+	}
+	return nil
+}
+
+func (x *BulkPing) GetCancelled() []*Requests {
+	if x != nil {
+		return x.Cancelled
+	}
+	return nil
+}
+
+func (x *BulkPing) GetAborted() []uint64 {
+	if x != nil {
+		return x.Aborted
+	}
+	return nil
+}
+
+type BulkAck struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Frames        uint64                 `protobuf:"varint,1,opt,name=frames,proto3" json:"frames,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BulkAck) Reset() {
+	*x = BulkAck{}
+	mi := &file_messages_envelope_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BulkAck) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BulkAck) ProtoMessage() {}
+
+func (x *BulkAck) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_envelope_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BulkAck.ProtoReflect.Descriptor instead.
+func (*BulkAck) Descriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BulkAck) GetFrames() uint64 {
+	if x != nil {
+		return x.Frames
+	}
+	return 0
+}
+
+type Requests struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Actor         string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Ids           []uint64               `protobuf:"varint,2,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Requests) Reset() {
+	*x = Requests{}
+	mi := &file_messages_envelope_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Requests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Requests) ProtoMessage() {}
+
+func (x *Requests) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_envelope_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Requests.ProtoReflect.Descriptor instead.
+func (*Requests) Descriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Requests) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Requests) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// To a requester: these requests, by Header.request, are advancing. Its timeouts start again.
+type Progress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Requests      []uint64               `protobuf:"varint,1,rep,packed,name=requests,proto3" json:"requests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_messages_envelope_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_envelope_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Progress) GetRequests() []uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return nil
+}
+
+// Edge -> local actor: nobody waits for the reply any more.
+type Abandon struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Abandon) Reset() {
+	*x = Abandon{}
+	mi := &file_messages_envelope_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Abandon) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Abandon) ProtoMessage() {}
+
+func (x *Abandon) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_envelope_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Abandon.ProtoReflect.Descriptor instead.
+func (*Abandon) Descriptor() ([]byte, []int) {
+	return file_messages_envelope_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Abandon) GetRequest() uint64 {
+	if x != nil {
+		return x.Request
+	}
+	return 0
+}
+
 type Header struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Request         uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"` // survives retries; unique per requester
 	EpochGeneration uint64                 `protobuf:"varint,2,opt,name=epoch_generation,json=epochGeneration,proto3" json:"epoch_generation,omitempty"`
 	EpochTerm       uint64                 `protobuf:"varint,3,opt,name=epoch_term,json=epochTerm,proto3" json:"epoch_term,omitempty"`
 	Origin          string                 `protobuf:"bytes,4,opt,name=origin,proto3" json:"origin,omitempty"`
-	BudgetMs        int64                  `protobuf:"varint,5,opt,name=budget_ms,json=budgetMs,proto3" json:"budget_ms,omitempty"`          // remaining time; 0: the default
+	BudgetMs        int64                  `protobuf:"varint,5,opt,name=budget_ms,json=budgetMs,proto3" json:"budget_ms,omitempty"`          // time allowed without Progress; 0: the default
 	CheckedOnly     bool                   `protobuf:"varint,6,opt,name=checked_only,json=checkedOnly,proto3" json:"checked_only,omitempty"` // of a read: it waits for a master, and is never answered unchecked
+	Background      bool                   `protobuf:"varint,7,opt,name=background,proto3" json:"background,omitempty"`                      // the request and its reply yield to the content of clients
 	Traces          *TraceMarks            `protobuf:"bytes,15,opt,name=traces,proto3" json:"traces,omitempty"`                              // of a request; absent unless it carries sampled work
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -184,7 +539,7 @@ type Header struct {
 
 func (x *Header) Reset() {
 	*x = Header{}
-	mi := &file_messages_envelope_proto_msgTypes[2]
+	mi := &file_messages_envelope_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -196,7 +551,7 @@ func (x *Header) String() string {
 func (*Header) ProtoMessage() {}
 
 func (x *Header) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_envelope_proto_msgTypes[2]
+	mi := &file_messages_envelope_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -209,7 +564,7 @@ func (x *Header) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Header.ProtoReflect.Descriptor instead.
 func (*Header) Descriptor() ([]byte, []int) {
-	return file_messages_envelope_proto_rawDescGZIP(), []int{2}
+	return file_messages_envelope_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Header) GetRequest() uint64 {
@@ -254,6 +609,13 @@ func (x *Header) GetCheckedOnly() bool {
 	return false
 }
 
+func (x *Header) GetBackground() bool {
+	if x != nil {
+		return x.Background
+	}
+	return false
+}
+
 func (x *Header) GetTraces() *TraceMarks {
 	if x != nil {
 		return x.Traces
@@ -271,7 +633,7 @@ type TraceMarks struct {
 
 func (x *TraceMarks) Reset() {
 	*x = TraceMarks{}
-	mi := &file_messages_envelope_proto_msgTypes[3]
+	mi := &file_messages_envelope_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -283,7 +645,7 @@ func (x *TraceMarks) String() string {
 func (*TraceMarks) ProtoMessage() {}
 
 func (x *TraceMarks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_envelope_proto_msgTypes[3]
+	mi := &file_messages_envelope_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -296,7 +658,7 @@ func (x *TraceMarks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMarks.ProtoReflect.Descriptor instead.
 func (*TraceMarks) Descriptor() ([]byte, []int) {
-	return file_messages_envelope_proto_rawDescGZIP(), []int{3}
+	return file_messages_envelope_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TraceMarks) GetMarks() []*TraceMark {
@@ -317,7 +679,7 @@ type TraceMark struct {
 
 func (x *TraceMark) Reset() {
 	*x = TraceMark{}
-	mi := &file_messages_envelope_proto_msgTypes[4]
+	mi := &file_messages_envelope_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +691,7 @@ func (x *TraceMark) String() string {
 func (*TraceMark) ProtoMessage() {}
 
 func (x *TraceMark) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_envelope_proto_msgTypes[4]
+	mi := &file_messages_envelope_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +704,7 @@ func (x *TraceMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceMark.ProtoReflect.Descriptor instead.
 func (*TraceMark) Descriptor() ([]byte, []int) {
-	return file_messages_envelope_proto_rawDescGZIP(), []int{4}
+	return file_messages_envelope_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TraceMark) GetTraceId() []byte {
@@ -378,7 +740,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_messages_envelope_proto_msgTypes[5]
+	mi := &file_messages_envelope_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -390,7 +752,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_envelope_proto_msgTypes[5]
+	mi := &file_messages_envelope_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -403,7 +765,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_messages_envelope_proto_rawDescGZIP(), []int{5}
+	return file_messages_envelope_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Error) GetCode() string {
@@ -439,19 +801,39 @@ var File_messages_envelope_proto protoreflect.FileDescriptor
 const file_messages_envelope_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/envelope.proto\x12\n" +
-	"tiercel.v1\"\x82\x01\n" +
+	"tiercel.v1\"\xfe\x01\n" +
 	"\bEnvelope\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\apayload\x18\x02 \x01(\fR\apayload\x12\x16\n" +
 	"\x06origin\x18\x03 \x01(\tR\x06origin\x12 \n" +
 	"\vincarnation\x18\x04 \x01(\x04R\vincarnation\x12\x0e\n" +
-	"\x02to\x18\x05 \x01(\rR\x02to\"\x9d\x01\n" +
+	"\x02to\x18\x05 \x01(\rR\x02to\x12\x14\n" +
+	"\x05parts\x18\x06 \x03(\fR\x05parts\x12\x18\n" +
+	"\arequest\x18\a \x01(\x04R\arequest\x120\n" +
+	"\bpriority\x18\b \x01(\x0e2\x14.tiercel.v1.PriorityR\bpriority\x12\x18\n" +
+	"\aordered\x18\t \x01(\bR\aordered\"\x8a\x02\n" +
 	"\tBulkFrame\x12\x16\n" +
 	"\x06target\x18\x01 \x01(\tR\x06target\x12%\n" +
 	"\x0esender_address\x18\x02 \x01(\tR\rsenderAddress\x12\x1f\n" +
 	"\vsender_path\x18\x03 \x01(\tR\n" +
 	"senderPath\x120\n" +
-	"\benvelope\x18\x04 \x01(\v2\x14.tiercel.v1.EnvelopeR\benvelope\"\xf4\x01\n" +
+	"\benvelope\x18\x04 \x01(\v2\x14.tiercel.v1.EnvelopeR\benvelope\x12\x18\n" +
+	"\amessage\x18\x05 \x01(\x04R\amessage\x12'\n" +
+	"\x0fremaining_bytes\x18\x06 \x01(\x04R\x0eremainingBytes\x12(\n" +
+	"\x04ping\x18\a \x01(\v2\x14.tiercel.v1.BulkPingR\x04ping\"\x8a\x01\n" +
+	"\bBulkPing\x120\n" +
+	"\breplying\x18\x01 \x03(\v2\x14.tiercel.v1.RequestsR\breplying\x122\n" +
+	"\tcancelled\x18\x02 \x03(\v2\x14.tiercel.v1.RequestsR\tcancelled\x12\x18\n" +
+	"\aaborted\x18\x03 \x03(\x04R\aaborted\"!\n" +
+	"\aBulkAck\x12\x16\n" +
+	"\x06frames\x18\x01 \x01(\x04R\x06frames\"2\n" +
+	"\bRequests\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03ids\x18\x02 \x03(\x04R\x03ids\"&\n" +
+	"\bProgress\x12\x1a\n" +
+	"\brequests\x18\x01 \x03(\x04R\brequests\"#\n" +
+	"\aAbandon\x12\x18\n" +
+	"\arequest\x18\x01 \x01(\x04R\arequest\"\x94\x02\n" +
 	"\x06Header\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12)\n" +
 	"\x10epoch_generation\x18\x02 \x01(\x04R\x0fepochGeneration\x12\x1d\n" +
@@ -459,7 +841,10 @@ const file_messages_envelope_proto_rawDesc = "" +
 	"epoch_term\x18\x03 \x01(\x04R\tepochTerm\x12\x16\n" +
 	"\x06origin\x18\x04 \x01(\tR\x06origin\x12\x1b\n" +
 	"\tbudget_ms\x18\x05 \x01(\x03R\bbudgetMs\x12!\n" +
-	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\x12.\n" +
+	"\fchecked_only\x18\x06 \x01(\bR\vcheckedOnly\x12\x1e\n" +
+	"\n" +
+	"background\x18\a \x01(\bR\n" +
+	"background\x12.\n" +
 	"\x06traces\x18\x0f \x01(\v2\x16.tiercel.v1.TraceMarksR\x06traces\"9\n" +
 	"\n" +
 	"TraceMarks\x12+\n" +
@@ -475,7 +860,11 @@ const file_messages_envelope_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x04 \x01(\x03R\fretryAfterMs\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*N\n" +
+	"\bPriority\x12\x14\n" +
+	"\x10PRIORITY_CONTROL\x10\x00\x12\x13\n" +
+	"\x0fPRIORITY_CLIENT\x10\x01\x12\x17\n" +
+	"\x13PRIORITY_BACKGROUND\x10\x02B\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_envelope_proto_rawDescOnce sync.Once
@@ -489,26 +878,37 @@ func file_messages_envelope_proto_rawDescGZIP() []byte {
 	return file_messages_envelope_proto_rawDescData
 }
 
-var file_messages_envelope_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_messages_envelope_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_messages_envelope_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_messages_envelope_proto_goTypes = []any{
-	(*Envelope)(nil),   // 0: tiercel.v1.Envelope
-	(*BulkFrame)(nil),  // 1: tiercel.v1.BulkFrame
-	(*Header)(nil),     // 2: tiercel.v1.Header
-	(*TraceMarks)(nil), // 3: tiercel.v1.TraceMarks
-	(*TraceMark)(nil),  // 4: tiercel.v1.TraceMark
-	(*Error)(nil),      // 5: tiercel.v1.Error
-	nil,                // 6: tiercel.v1.Error.DetailsEntry
+	(Priority)(0),      // 0: tiercel.v1.Priority
+	(*Envelope)(nil),   // 1: tiercel.v1.Envelope
+	(*BulkFrame)(nil),  // 2: tiercel.v1.BulkFrame
+	(*BulkPing)(nil),   // 3: tiercel.v1.BulkPing
+	(*BulkAck)(nil),    // 4: tiercel.v1.BulkAck
+	(*Requests)(nil),   // 5: tiercel.v1.Requests
+	(*Progress)(nil),   // 6: tiercel.v1.Progress
+	(*Abandon)(nil),    // 7: tiercel.v1.Abandon
+	(*Header)(nil),     // 8: tiercel.v1.Header
+	(*TraceMarks)(nil), // 9: tiercel.v1.TraceMarks
+	(*TraceMark)(nil),  // 10: tiercel.v1.TraceMark
+	(*Error)(nil),      // 11: tiercel.v1.Error
+	nil,                // 12: tiercel.v1.Error.DetailsEntry
 }
 var file_messages_envelope_proto_depIdxs = []int32{
-	0, // 0: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
-	3, // 1: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
-	4, // 2: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
-	6, // 3: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	0,  // 0: tiercel.v1.Envelope.priority:type_name -> tiercel.v1.Priority
+	1,  // 1: tiercel.v1.BulkFrame.envelope:type_name -> tiercel.v1.Envelope
+	3,  // 2: tiercel.v1.BulkFrame.ping:type_name -> tiercel.v1.BulkPing
+	5,  // 3: tiercel.v1.BulkPing.replying:type_name -> tiercel.v1.Requests
+	5,  // 4: tiercel.v1.BulkPing.cancelled:type_name -> tiercel.v1.Requests
+	9,  // 5: tiercel.v1.Header.traces:type_name -> tiercel.v1.TraceMarks
+	10, // 6: tiercel.v1.TraceMarks.marks:type_name -> tiercel.v1.TraceMark
+	12, // 7: tiercel.v1.Error.details:type_name -> tiercel.v1.Error.DetailsEntry
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_messages_envelope_proto_init() }
@@ -521,13 +921,14 @@ func file_messages_envelope_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_envelope_proto_rawDesc), len(file_messages_envelope_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   7,
+			NumEnums:      1,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
 		GoTypes:           file_messages_envelope_proto_goTypes,
 		DependencyIndexes: file_messages_envelope_proto_depIdxs,
+		EnumInfos:         file_messages_envelope_proto_enumTypes,
 		MessageInfos:      file_messages_envelope_proto_msgTypes,
 	}.Build()
 	File_messages_envelope_proto = out.File

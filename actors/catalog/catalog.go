@@ -130,6 +130,8 @@ func (c *Catalog) handle(ctx *runtime.Context, msg any) {
 	case *messages.InstallSnapshot:
 		c.drain(ctx)
 		c.onInstallSnapshot(ctx, m)
+	case *messages.Progress:
+		c.onFetchProgress(ctx, m)
 	case fetchDue:
 		c.onFetchDue(ctx, m)
 	case *messages.FetchSnapshot:

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -22,7 +23,7 @@ type fetching struct {
 	busy        bool // a piece is being written, or the whole verified
 }
 
-const fetchGiveUp = 15 * time.Second // without any piece
+const fetchGiveUp = 15 * time.Second // without progress
 
 type fetchDue struct{ number uint64 }
 
@@ -58,6 +59,12 @@ func (c *Catalog) requestPiece(ctx *runtime.Context) {
 	})
 }
 
+func (c *Catalog) onFetchProgress(ctx *runtime.Context, m *messages.Progress) {
+	if f := c.fetch; f != nil && slices.Contains(m.Requests, f.number) {
+		f.lastReplyAt = ctx.Now()
+	}
+}
+
 func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 	f := c.fetch
 	if f == nil || f.number != m.number {
@@ -68,7 +75,7 @@ func (c *Catalog) onFetchDue(ctx *runtime.Context, m fetchDue) {
 			"%s sent no piece of it for %v", f.req.Node, fetchGiveUp))
 		return
 	}
-	if !f.busy {
+	if !f.busy && ctx.Now().Sub(f.lastReplyAt) >= fetchTimeout.Get(ctx) {
 		c.requestPiece(ctx)
 	}
 	ctx.After(fetchTimeout.Get(ctx), fetchDue{f.number})

@@ -13,7 +13,7 @@ var (
 	turnEntries = runtime.NewKnob("catalog.turnEntries", 256, 1)
 	// maxWaiting limits the lookups that wait for an index.
 	maxWaiting = runtime.NewKnob("catalog.maxWaiting", 4096, 2)
-	// fetchTimeout is the time after which a piece of a snapshot is requested again.
+	// fetchTimeout is the time without progress after which a piece of a snapshot is requested again.
 	fetchTimeout = runtime.NewKnob("catalog.fetchTimeout", time.Second, 20*time.Millisecond)
 	fetchPiece   = runtime.NewKnob("catalog.fetchPiece", 1<<20, 1<<10)
 	// feedPage bounds the volume rows of one page of the change feed. Log entries are applied between two pages.

@@ -185,6 +185,7 @@ func (g *Gateway) appendTo(ctx *runtime.Context, t target, m *messages.AppendRec
 		g.watched[key] = t.volume
 		ctx.Watch(pid)
 	}
+	g.beginTransfer(pid, m)
 	ctx.RequestBulk(pid, m)
 }
 
@@ -224,6 +225,9 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 
 // onAppended records the new extents and commits the writes that are first in their lanes.
 func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsReply) {
+	if t := g.transfers[m.Header.GetRequest()]; t != nil {
+		t.arrived, t.progressAt = true, g.now
+	}
 	ready := make([]*op, 0, len(m.Items))
 	retry := false
 	for _, item := range m.Items {

@@ -65,6 +65,9 @@ type Gateway struct {
 	reads    reads
 	watched  map[string]uint64 // volume ids, by the path of the watched primary
 	forwards map[uint64]*forward
+
+	transfers map[uint64]*transfer // by request
+	abandoned map[requester]bool   // since the last sweep
 }
 
 type sweepDue struct{}
@@ -77,7 +80,8 @@ func New(cfg Config) *Gateway {
 	return &Gateway{
 		cfg: cfg, ops: make(map[uint64]*op), lanes: make(map[string][]*op), uploads: make(map[uint64]*upload),
 		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
-		forwards: make(map[uint64]*forward),
+		forwards:  make(map[uint64]*forward),
+		transfers: make(map[uint64]*transfer), abandoned: make(map[requester]bool),
 	}
 }
 
@@ -120,6 +124,10 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onBegun(ctx, m)
 	case *messages.AppendRecordsReply:
 		g.onAppended(ctx, m)
+	case *messages.Progress:
+		g.onProgress(m)
+	case *messages.Abandon:
+		g.onAbandon(ctx, m)
 	case *messages.CommitReply:
 		g.onCommitted(ctx, m)
 	case *messages.ReadIndexReply:

@@ -12,7 +12,7 @@ var (
 	stepTimeout = runtime.NewKnob("gateway.stepTimeout", 3*time.Second, 100*time.Millisecond)
 	// blockingStepTimeout is the timeout of the requests that block all writes of this gateway: OpenSession and Begin.
 	blockingStepTimeout = runtime.NewKnob("gateway.blockingStepTimeout", 500*time.Millisecond, 20*time.Millisecond)
-	// appendTimeout is how long an append waits for the primary before it tries another volume. It is slightly longer
+	// appendTimeout is how long an append may make no progress before it tries another volume. It is slightly longer
 	// than the primary's timeout for its followers.
 	appendTimeout = runtime.NewKnob("gateway.appendTimeout", 2*time.Second, 200*time.Millisecond)
 	// maxBulkBytes limits the body bytes in one message to a volume.

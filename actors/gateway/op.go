@@ -44,6 +44,10 @@ type op struct {
 	durableOn, inSync []string
 	refusal           error // why the master last refused a volume
 
+	budget     time.Duration // time allowed without progress
+	progressAt time.Time
+	transfer   *transfer // while appending
+
 	upload   *upload
 	opening  bool // opens the upload: reserves quota and has no content
 	part     uint64
@@ -95,7 +99,8 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	if o.write == 0 {
 		o.write, o.needs = o.id, uint64(len(o.body))
 	}
-	o.deadline = g.now.Add(g.budget(h))
+	o.budget = g.budget(h)
+	o.deadline = g.now.Add(o.budget)
 	g.ops[o.id] = o
 	g.held += int64(len(o.body))
 	if o.small {
@@ -133,6 +138,7 @@ func (g *Gateway) atHead(o *op) bool {
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
 	meterStep(ctx, o, s)
+	g.endTransfer(ctx, o)
 	o.state, o.since = s, g.now
 }
 
@@ -142,6 +148,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		return
 	}
 	delete(g.ops, o.id)
+	g.endTransfer(ctx, o)
 	g.held -= int64(len(o.body))
 	o.body = nil // queues may still point to o; free the body now
 	g.unreserve(ctx, o, result)
@@ -180,6 +187,7 @@ func (g *Gateway) inOrder() []*op {
 // onSweep fails expired requests and retries steps that got no reply.
 func (g *Gateway) onSweep(ctx *runtime.Context) {
 	ctx.After(sweepEvery, sweepDue{})
+	defer clear(g.abandoned)
 	g.meter(ctx)
 	now := ctx.Now()
 	if g.master != nil && g.master.Ready && g.session == 0 {
@@ -196,10 +204,13 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 	}
 	var again []*op
 	for _, o := range g.inOrder() {
-		switch {
-		case now.After(o.deadline):
+		if g.ops[o.id] != o {
+			continue // it ended with an earlier one
+		}
+		switch g.extend(ctx, o); {
+		case now.After(o.deadline), g.isAbandoned(o):
 			g.fail(ctx, o, g.late(o))
-		case now.Sub(o.since) < timeoutOf(ctx, o.state):
+		case g.idle(o) < timeoutOf(ctx, o.state):
 		case o.state == committing:
 			again = append(again, o)
 		case o.state == beginning || o.state == appending:
@@ -249,7 +260,7 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 	var again []*op
 	for _, o := range g.inOrder() {
 		switch {
-		case o.state == beginning, o.state == appending && ctx.Now().Sub(o.since) >= appendTimeout.Get(ctx)/2:
+		case o.state == beginning, o.state == appending && g.idle(o) >= appendTimeout.Get(ctx)/2:
 			g.queueBegin(ctx, o)
 		case o.state == committing, o.state == inLane && g.atHead(o):
 			again = append(again, o)

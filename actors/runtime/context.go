@@ -53,16 +53,17 @@ func (c *Context) Forward(to *actor.PID, msg proto.Message) {
 // Reply sends msg to the sender of the current message. It does nothing if there is no sender.
 func (c *Context) Reply(msg proto.Message) { c.Send(c.inner.Sender(), msg) }
 
-// SendBulk is Send on the bulk lane, for messages up to MaxBulkBytes. The lane is a separate connection to each node,
-// so that bodies never delay control messages. Delivery is at most once, and in order among the bulk messages between
-// two actors. For a local actor it is the same as Send.
+// SendBulk is Send over the bulk transport, for messages up to MaxBulkBytes. It has its own connections, so that
+// content never delays control messages. Delivery is at most once. A small message may overtake a large one, unless
+// Envelope.Classify orders them. Content is not copied, and must not change until it has arrived. The requester gets
+// messages.Progress while a request or its reply is in transit. For a local actor it is the same as Send.
 func (c *Context) SendBulk(to *actor.PID, msg proto.Message) { c.bulk(to, nil, msg) }
 
 // RequestBulk is Request on the bulk lane.
 func (c *Context) RequestBulk(to *actor.PID, msg proto.Message) { c.bulk(to, c.Self(), msg) }
 
-// Encode encodes a request for another node, so that its buffers may be reused. Any actor of this node can pass the
-// result to Request or RequestBulk, any number of times, without another copy.
+// Encode encodes a request for another node. Any actor of this node can pass the result to Request or RequestBulk, any
+// number of times. The result shares the content of msg.
 func (c *Context) Encode(msg proto.Message) (*messages.Envelope, error) {
 	c.trace(c.Self(), msg, true)
 	return SealBulk(c.shell.host, msg)

@@ -23,44 +23,62 @@ const MaxBulkBytes = 32 << 20
 
 // Seal wraps msg for another node. Errors: too_large above MaxMessageBytes, invalid_argument for a type that must not
 // leave the node.
-func Seal(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxMessageBytes) }
+func Seal(rt Runtime, msg any) (*messages.Envelope, error) {
+	e, err := seal(rt, msg, false, MaxMessageBytes)
+	if err == nil {
+		e.Payload, e.Parts = e.Joined(), nil
+	}
+	return e, err
+}
 
-// SealBulk is Seal for the bulk lane.
-func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) { return seal(rt, msg, MaxBulkBytes) }
+// SealBulk is Seal for the bulk transport, up to MaxBulkBytes. The payload is in Parts, which share the content of msg.
+func SealBulk(rt Runtime, msg any) (*messages.Envelope, error) {
+	return seal(rt, msg, true, MaxBulkBytes)
+}
 
 const opSeal = "send to another node"
 
 // seal returns a new Envelope. For a result of Context.Encode it shares the payload.
-func seal(rt Runtime, msg any, limit int) (*messages.Envelope, error) {
-	name, payload, err := encode(msg)
+func seal(rt Runtime, msg any, share bool, limit int) (*messages.Envelope, error) {
+	e, err := encode(msg, share)
 	if err != nil {
 		return nil, err
 	}
-	if len(payload) > limit {
+	if size := e.PayloadBytes(); size > limit {
 		return nil, model.Errorf(model.CodeTooLarge, opSeal,
-			"%s has %d bytes; at most %d travel between nodes, send less at a time", name, len(payload), limit)
+			"%s has %d bytes; at most %d travel between nodes, send less at a time", e.Type, size, limit)
 	}
-	return &messages.Envelope{
-		Type: string(name), Payload: payload, Origin: string(rt.Node()), Incarnation: rt.Incarnation(),
-	}, nil
+	if share && len(e.Parts) == 0 {
+		e.Parts, e.Payload = [][]byte{e.Payload}, nil
+	}
+	e.Origin, e.Incarnation = string(rt.Node()), rt.Incarnation()
+	return e, nil
 }
 
-func encode(msg any) (name protoreflect.FullName, payload []byte, err error) {
+func encode(msg any, share bool) (e *messages.Envelope, err error) {
 	if e, ok := msg.(*messages.Envelope); ok && allowedInEnvelope(protoreflect.FullName(e.GetType())) {
-		return protoreflect.FullName(e.Type), e.Payload, nil
+		return e.Share(), nil
 	}
 	m, ok := msg.(proto.Message)
 	if !ok {
-		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal,
+		return nil, model.Errorf(model.CodeInvalidArgument, opSeal,
 			"a %s is not a protobuf message; only those travel between nodes", goTypeName(msg))
 	}
-	if name = m.ProtoReflect().Descriptor().FullName(); !allowedInEnvelope(name) {
-		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s is not a message between nodes", name)
+	name := m.ProtoReflect().Descriptor().FullName()
+	if !allowedInEnvelope(name) {
+		return nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s is not a message between nodes", name)
 	}
-	if payload, err = (proto.MarshalOptions{Deterministic: true}).Marshal(m); err != nil {
-		return "", nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s cannot be encoded: %w", name, err)
+	e = &messages.Envelope{Type: string(name)}
+	if share {
+		e.Classify(m)
+		e.Parts, err = messages.MarshalShared(m)
+	} else {
+		e.Payload, err = proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	}
-	return name, payload, nil
+	if err != nil {
+		return nil, model.Errorf(model.CodeInvalidArgument, opSeal, "%s cannot be encoded: %w", name, err)
+	}
+	return e, nil
 }
 
 // Refuse counts and logs a message that Seal refused.
@@ -107,7 +125,7 @@ func open(host Host, e *messages.Envelope) (proto.Message, *atomic.Uint64, error
 			"this version knows no message %q", e.GetType())
 	}
 	msg := typ.New().Interface()
-	if err := messages.UnmarshalShared(e.GetPayload(), msg); err != nil {
+	if err := messages.UnmarshalShared(e.Joined(), msg); err != nil {
 		return nil, &counters.UnknownEnvelopes, model.Errorf(model.CodeCorrupt, op, "the %s cannot be decoded: %w",
 			e.GetType(), err)
 	}
@@ -142,7 +160,7 @@ var inside = map[protoreflect.FullName]bool{
 	"tiercel.v1.DescribeReserved": true, "tiercel.v1.DescribeReservedReply": true, "tiercel.v1.SlowDisks": true,
 	"tiercel.v1.WrongClocks": true, "tiercel.v1.SpaceReport": true, "tiercel.v1.ShipBatch": true,
 	"tiercel.v1.ScoreWorkers": true, "tiercel.v1.ScoreWorkersReply": true, "tiercel.v1.SuspectWorker": true,
-	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true,
+	"tiercel.v1.ExplainScores": true, "tiercel.v1.WorkerLatency": true, "tiercel.v1.Abandon": true,
 }
 
 // allowedInEnvelope reports whether a type may be inside an Envelope. It must be a Tiercel message that is neither

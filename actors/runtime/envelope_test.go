@@ -36,7 +36,7 @@ func TestSeal_SharesThePayloadOfAnEncodedMessage(t *testing.T) {
 	require.NoError(t, err)
 	assert.NotSame(t, encoded, e, "the transport writes the receiver into each envelope")
 	assert.Equal(t, encoded.Type, e.Type)
-	assert.Same(t, &encoded.Payload[0], &e.Payload[0])
+	assert.Same(t, &encoded.Parts[0][0], &e.Payload[0])
 }
 
 func TestSeal_RefusesWhatMustNotTravel(t *testing.T) {

@@ -28,6 +28,8 @@ type Host interface {
 	// SendBulk sends to an actor of another node on the bulk lane; sender may be nil. It never blocks; a message that
 	// does not fit into the lane's queue is lost and counted.
 	SendBulk(to, sender *actor.PID, msg proto.Message)
+	// CancelBulk implements Context.Cancel for a request from sender to an actor of another node.
+	CancelBulk(to, sender *actor.PID, request uint64)
 	// Dispatcher runs all actors.
 	Dispatcher() actor.Dispatcher
 	// NewMailbox makes the mailbox of one actor.

@@ -68,6 +68,8 @@ type Runtime interface {
 	// Resolve returns an address for PeerAt for each other node behind a DNS name, or else the address itself. It never
 	// blocks: it returns the previous result and starts another lookup.
 	Resolve(address string) []string
+	// Transfers returns the state of the bulk transport to each peer, in a stable order.
+	Transfers() []Transfer
 	// Halt ends the node when it cannot continue safely (a failed fsync of the log, for instance). Live: logs the
 	// reason and ends the process with status 1. Simulated: the node crashes.
 	Halt(reason error)

@@ -19,7 +19,7 @@ type recordCopy struct {
 	to    *actor.PID
 	req   *messages.CopyRecord
 	read  bool // and is being appended
-	timer runtime.Timer
+	timer runtime.Timeout
 }
 
 // recordDue is the timeout of the read or the append of a record.
@@ -35,10 +35,11 @@ func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.Cop
 	}
 	number := ctx.Rand() // replies to requests from before a restart may still arrive
 	timeout := min(time.Duration(m.Header.GetBudgetMs())*time.Millisecond, recordStepTimeout.Get(ctx))
-	w.records[number] = &recordCopy{to: to, req: m, timer: ctx.After(timeout, recordDue{number})}
+	w.records[number] = &recordCopy{to: to, req: m}
+	w.records[number].timer.Start(ctx, timeout, recordDue{number})
 	w.recordBytes += bytes
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(m.Source), w.cfg.Path), &messages.ReadExtent{
-		Header: &messages.Header{Request: number}, Extent: m.Extent, To: bytes,
+	ctx.Request(w.workerOn(ctx, m.Source), &messages.ReadExtent{
+		Header: &messages.Header{Request: number, Background: true}, Extent: m.Extent, To: bytes,
 		WithName: m.Tenant == "",
 	})
 }
@@ -65,8 +66,8 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
 		item.Tenant, item.Path, item.Part = r.Tenant, r.Path, r.Part
 	}
-	c.timer.Stop()
-	c.read, c.timer = true, ctx.After(recordStepTimeout.Get(ctx), recordDue{number})
+	c.read = true
+	c.timer.Start(ctx, recordStepTimeout.Get(ctx), recordDue{number})
 	primary := ctx.Runtime().Local(w.cfg.Path + "/" + stream{m.Volume, m.Generation}.name())
 	ctx.RequestBulk(primary, &messages.AppendRecords{
 		Header: &messages.Header{Request: number}, Volume: m.Volume, Generation: m.Generation,
@@ -84,6 +85,7 @@ func (w *Worker) onRecordAppended(ctx *runtime.Context, r *messages.AppendRecord
 
 func (w *Worker) onRecordDue(ctx *runtime.Context, m recordDue) {
 	if c := w.records[m.number]; c != nil {
+		ctx.Cancel(w.workerOn(ctx, c.req.Source), m.number)
 		w.endRecord(ctx, m.number, &messages.CopyRecordReply{Unread: !c.read, Error: messages.FromError(
 			model.Errorf(model.CodeDeadlineExceeded, "copy record", "its read or its append has timed out"))})
 	}

@@ -9,11 +9,9 @@ import (
 
 var (
 	maxRecordCopies = runtime.NewKnob("worker.maxRecordCopies", 128, 2)
-	// recordStepTimeout frees the place of an order whose source or primary does not reply.
+	// recordStepTimeout frees the place of an order whose source or primary makes no progress.
 	recordStepTimeout = runtime.NewKnob("worker.recordStepTimeout", 10*time.Second, 200*time.Millisecond)
-	// windowBytes limits the unacknowledged bytes of a pipeline. Its queue is limited through maxLagBytes.
-	windowBytes = runtime.NewKnob[uint64]("worker.windowBytes", 64<<20, 1)
-	// windowMessages limits the unacknowledged messages of each volume in a pipeline.
+	// windowMessages limits the unacknowledged messages of each volume in a pipeline. maxLagBytes limits their size.
 	windowMessages = runtime.NewKnob("worker.windowMessages", 256, 1)
 	// maxMergedBytes limits a message that merges queued batches.
 	maxMergedBytes = runtime.NewKnob[uint64]("worker.maxMergedBytes", 256<<10, 4<<10)
@@ -26,7 +24,7 @@ var (
 	maxPieceBytes = runtime.NewKnob[uint64]("worker.maxPieceBytes", pace.MaxPieceBytes, 1<<10)
 	// maxSettling limits how many copies are settled concurrently. Further orders are rejected as overloaded.
 	maxSettling = runtime.NewKnob("worker.maxSettling", 8, 1)
-	// pieceTimeout, plus the transfer time at slowLink, is how long a source may take for a piece.
+	// pieceTimeout is how long the transfer of a piece may make no progress.
 	pieceTimeout = runtime.NewKnob("worker.pieceTimeout", 2*time.Second, 50*time.Millisecond)
 	// grantTimeout is the time after which bandwidth is requested again.
 	grantTimeout = runtime.NewKnob("worker.grantTimeout", 3*time.Second, 300*time.Millisecond)

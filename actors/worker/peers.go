@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -40,7 +41,10 @@ func (w *Worker) reconcilePipelines(ctx *runtime.Context) {
 			p.lags.Store(&noLags)
 			p.pid = ctx.Spawn(pipelineName(node), func() runtime.Actor {
 				p.lags.Store(&noLags)
-				return &pipeline{peer: node, workerPath: cfg.Path, ackTimeout: cfg.AppendTimeout, lags: &p.lags}
+				return &pipeline{
+					peer: node, workerPath: cfg.Path, ackTimeout: cfg.AppendTimeout, lags: &p.lags,
+					progressAt: make(map[uint64]time.Time),
+				}
 			})
 			w.peers[node] = p
 		}

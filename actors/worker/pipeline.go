@@ -1,7 +1,7 @@
 package worker
 
 import (
-	"bytes"
+	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -23,11 +23,11 @@ type pipeline struct {
 	ackTimeout time.Duration
 	lags       *atomic.Pointer[map[stream]lag] // read by the worker
 
-	queue       []*transfer // waiting for the window, oldest first
-	flight      []*transfer // sent and not acknowledged, oldest first
-	flightBytes uint64
-	watched     []stream // whose actors on the peer are watched
-	checking    bool     // a checkDue timer is set
+	queue      []*transfer          // waiting for the window, oldest first
+	flight     []*transfer          // sent and not acknowledged, oldest first
+	progressAt map[uint64]time.Time // by volume: of the newest Progress or acknowledged batch
+	watched    []stream             // whose actors on the peer are watched
+	checking   bool                 // a checkDue timer is set
 }
 
 // stream identifies the batches of one open volume.
@@ -46,7 +46,7 @@ type transfer struct {
 type lag struct {
 	bytes uint64
 	age   time.Duration // of the oldest batch
-	sent  uint64        // end of the newest batch in flight; 0 if there is none
+	sent  uint64        // end of the newest batch in flight
 }
 
 // Receive handles one message; each case is one line.
@@ -56,6 +56,10 @@ func (p *pipeline) Receive(ctx *runtime.Context, msg any) {
 		p.onBatch(ctx, m)
 	case *messages.ReplicateRecordsReply:
 		p.onReply(ctx, m)
+	case *messages.Progress:
+		p.onProgress(ctx, m)
+	case *actor.Stopping:
+		p.onStopping(ctx)
 	case *actor.Terminated:
 		p.onCopyClosed(ctx, m)
 	case checkDue:
@@ -79,7 +83,7 @@ func (p *pipeline) onBatch(ctx *runtime.Context, m *messages.ShipBatch) {
 	}
 }
 
-// flush sends queued batches until the window is full. A volume that has filled its own does not delay the others.
+// flush sends queued batches until the window of each volume is full.
 func (p *pipeline) flush(ctx *runtime.Context) {
 	if len(p.queue) == 0 {
 		return
@@ -88,13 +92,13 @@ func (p *pipeline) flush(ctx *runtime.Context) {
 	for _, t := range p.flight {
 		inFlight[t.stream]++
 	}
-	for p.flightBytes < windowBytes.Get(ctx) {
+	for {
 		i := slices.IndexFunc(p.queue, func(t *transfer) bool { return inFlight[t.stream] < windowMessages.Get(ctx) })
 		if i < 0 {
 			return
 		}
 		t := p.dequeue(p.queue[i], maxMergedBytes.Get(ctx))
-		p.flight, p.flightBytes = append(p.flight, t), p.flightBytes+t.end-t.offset
+		p.flight = append(p.flight, t)
 		inFlight[t.stream]++
 		p.send(ctx, t.stream, t.records)
 	}
@@ -102,18 +106,19 @@ func (p *pipeline) flush(ctx *runtime.Context) {
 
 // dequeue removes t from the queue, and merges it with the small batches that follow it in its stream.
 func (p *pipeline) dequeue(t *transfer, mostBytes uint64) *transfer {
-	parts := [][]byte{t.records.Payload}
+	parts := slices.Clip(t.records.Parts)
 	p.queue = slices.DeleteFunc(p.queue, func(next *transfer) bool {
 		merges := next.stream == t.stream && next.offset == t.end && next.end-t.offset <= mostBytes
 		if merges {
-			parts, t.end = append(parts, next.records.Payload), next.end
+			parts, t.end = append(parts, next.records.Parts...), next.end
 		}
 		return merges || next == t
 	})
-	if len(parts) > 1 {
+	if len(parts) > len(t.records.Parts) {
 		// Concatenated protobuf messages decode as one, with all their items and the last value of each other field.
 		offset, _ := proto.Marshal(&messages.ReplicateRecords{Offset: t.offset}) // a number always encodes
-		t.records = &messages.Envelope{Type: t.records.Type, Payload: bytes.Join(append(parts, offset), nil)}
+		t.records = t.records.Share()
+		t.records.Parts = append(parts, offset)
 	}
 	return t
 }
@@ -126,34 +131,44 @@ func (p *pipeline) follower(ctx *runtime.Context, s stream) *actor.PID {
 	return ctx.Runtime().Peer(model.NodeID(p.peer), p.workerPath+"/"+s.name())
 }
 
-// onCopyClosed discards the batches for a copy that the peer has closed. Nothing acknowledges them, so they would hold
-// the window until the other volumes time out, too. The primary watches the copy itself.
+// onCopyClosed discards the batches for a copy that the peer has closed. The primary watches the copy itself.
 func (p *pipeline) onCopyClosed(ctx *runtime.Context, m *actor.Terminated) {
 	i := slices.IndexFunc(p.watched, func(s stream) bool { return p.workerPath+"/"+s.name() == m.Who.GetId() })
 	if i < 0 {
 		return
 	}
 	if m.Why != actor.TerminatedReason_AddressTerminated { // after a reconnect, the copy may still take them
-		p.discard(p.watched[i])
-		p.flush(ctx)
+		p.discard(ctx, p.watched[i])
 	}
 	p.watched = slices.Delete(p.watched, i, i+1)
 }
 
-func (p *pipeline) discard(s stream) {
-	p.queue = slices.DeleteFunc(p.queue, func(t *transfer) bool { return t.stream == s })
-	p.release(s, math.MaxUint64)
+func (p *pipeline) onStopping(ctx *runtime.Context) {
+	for len(p.flight) > 0 {
+		p.discard(ctx, p.flight[0].stream)
+	}
 }
 
-// release removes the batches of a stream from the window, up to an offset.
-func (p *pipeline) release(s stream, end uint64) {
-	done := func(t *transfer) bool { return t.stream == s && t.end <= end }
-	for _, t := range p.flight {
-		if done(t) {
-			p.flightBytes -= t.end - t.offset
-		}
+// discard drops the batches of a stream, also from the transport's queue.
+func (p *pipeline) discard(ctx *runtime.Context, s stream) {
+	p.queue = slices.DeleteFunc(p.queue, func(t *transfer) bool { return t.stream == s })
+	if p.release(s, math.MaxUint64) {
+		ctx.Cancel(p.follower(ctx, s), s.volume)
 	}
-	p.flight = slices.DeleteFunc(p.flight, done)
+}
+
+// release removes the batches of a stream from the window, up to an offset. It reports whether there were any.
+func (p *pipeline) release(s stream, end uint64) bool {
+	before := len(p.flight)
+	p.flight = slices.DeleteFunc(p.flight, func(t *transfer) bool { return t.stream == s && t.end <= end })
+	return len(p.flight) < before
+}
+
+// onProgress handles a notice of the transport or of a follower. The request number of a batch is its volume.
+func (p *pipeline) onProgress(ctx *runtime.Context, m *messages.Progress) {
+	for _, volume := range m.Requests {
+		p.progressAt[volume] = ctx.Now()
+	}
 }
 
 // onReply frees the window and forwards the reply. It also forwards replies to batches from before a restart.
@@ -163,9 +178,9 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 		return
 	}
 	if m.Error != nil {
-		p.discard(s)
-	} else {
-		p.release(s, m.Watermark)
+		p.discard(ctx, s)
+	} else if p.release(s, m.Watermark) {
+		p.progressAt[s.volume] = ctx.Now()
 	}
 	ctx.Send(ctx.Runtime().Local(p.workerPath+"/"+s.name()), m)
 	p.flush(ctx)
@@ -186,7 +201,7 @@ func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 	return i >= 0
 }
 
-// onCheck publishes the lag, and fails the streams that have timed out. A stream that is merely late gets an empty
+// onCheck publishes the lag, and fails the streams that make no progress. Before that, a stream gets an empty
 // batch, to which the peer replies with a new acknowledgement or with a gap.
 func (p *pipeline) onCheck(ctx *runtime.Context) {
 	lags, streams := make(map[stream]lag), []stream(nil)
@@ -202,20 +217,22 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 		lags[t.stream] = l
 	}
 	p.lags.Store(&lags)
-	// Probe first: a failed stream frees the window, and a probe must not follow a newer batch.
+	maps.DeleteFunc(p.progressAt, func(_ uint64, at time.Time) bool { return ctx.Now().Sub(at) > p.ackTimeout })
 	for _, s := range streams {
-		if l := lags[s]; l.sent != 0 && l.age > p.ackTimeout/3 {
+		l := lags[s]
+		switch idle := min(l.age, ctx.Now().Sub(p.progressAt[s.volume])); {
+		case idle > p.ackTimeout:
+			p.onReply(ctx, &messages.ReplicateRecordsReply{
+				Volume: s.volume, Generation: s.generation, Node: p.peer, Error: messages.FromError(
+					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no progress in %v", p.ackTimeout)),
+			})
+		case idle > p.ackTimeout/3:
 			p.send(ctx, s, &messages.ReplicateRecords{
 				Header: &messages.Header{}, Volume: s.volume, Generation: s.generation, Offset: l.sent, End: l.sent,
 			})
-		}
-	}
-	for _, s := range streams {
-		if lags[s].age > p.ackTimeout {
-			p.onReply(ctx, &messages.ReplicateRecordsReply{
-				Volume: s.volume, Generation: s.generation, Node: p.peer, Error: messages.FromError(
-					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no acknowledgement in %v", p.ackTimeout)),
-			})
+			fallthrough
+		default:
+			ctx.Request(ctx.Runtime().Local(p.workerPath+"/"+s.name()), &messages.Progress{})
 		}
 	}
 	if p.checking = len(streams) > 0; p.checking { // also after the last failure, to publish that no lag is left

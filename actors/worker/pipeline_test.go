@@ -213,7 +213,7 @@ func TestPipeline_BatchesForAClosedCopyDoNotHoldTheWindow(t *testing.T) {
 	r := newPairRig(t, model.TierCritical, time.Minute)
 	host := r.node.Runtime().(runtime.Host)
 	host.System().Root.Send(host.Local(pipelinePath), &messages.ShipBatch{ // the follower has no actor for volume 3
-		Volume: 3, Generation: 1, End: windowBytes.Default,
+		Volume: 3, Generation: 1, End: 2 * maxLagBytes.Default,
 		Records: &messages.Envelope{Type: "tiercel.v1.ReplicateRecords"},
 	})
 	m := r.appending(1)

@@ -26,7 +26,8 @@ type follower struct {
 	node      string
 	pid       *actor.PID // of its volume actor
 	pipeline  *actor.PID
-	watermark uint64 // offset up to which it has fsynced
+	watermark uint64    // offset up to which it has fsynced
+	activeAt  time.Time // when its pipeline last reported, or had nothing to send
 }
 
 type checkDue struct{}
@@ -50,15 +51,14 @@ func (v *Volume) replicatedEnd() uint64 {
 // lagBytes returns how far the slowest follower is behind.
 func (v *Volume) lagBytes() uint64 { return v.next - min(v.next, v.replicatedEnd()) }
 
-// replicate hands a batch to the pipeline of every follower while the local disk writes it. It encodes the batch first,
-// because a requester may reuse its buffers after the reply, which below tier 1 does not wait for the followers.
+// replicate hands a batch to the pipeline of every follower while the local disk writes it.
 func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 	if len(v.followers) == 0 {
 		return
 	}
 	m := &messages.ReplicateRecords{
-		Header: &messages.Header{}, Volume: v.id, Generation: v.generation, Offset: v.next, End: v.next + b.fileBytes,
-		Items: make([]*messages.AppendItem, len(b.items)),
+		Header: &messages.Header{Request: v.id}, Volume: v.id, Generation: v.generation,
+		Offset: v.next, End: v.next + b.fileBytes, Items: make([]*messages.AppendItem, len(b.items)),
 	}
 	for i := range b.items {
 		m.Items[i] = b.items[i].item
@@ -68,12 +68,16 @@ func (v *Volume) replicate(ctx *runtime.Context, b *batch) {
 		v.fail(ctx, err.Error(), "")
 		return
 	}
-	if v.lagBytes() == 0 {
-		v.progressAt = ctx.Now()
+	if v.tier != model.TierCritical {
+		// A requester may reuse its buffers after the reply, which in this tier does not wait for the followers.
+		records.Parts = [][]byte{records.Joined()}
 	}
 	v.next = m.End
 	ship := &messages.ShipBatch{Volume: v.id, Generation: v.generation, Offset: m.Offset, End: m.End, Records: records}
 	for _, f := range v.followers {
+		if f.watermark >= m.Offset {
+			f.activeAt = ctx.Now()
+		}
 		ctx.Send(f.pipeline, ship)
 	}
 }
@@ -92,11 +96,40 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	case v.stopped != "" && !v.full:
 	case v.diskOverdue(ctx):
 		v.fail(ctx, "the disk of "+v.self+" does not answer", v.self)
-	case v.lagBytes() > 0 && ctx.Now().Sub(v.progressAt) > pipelineWaits*v.ackTimeout:
+		v.acknowledge(ctx, v.upstream, v.stoppedError())
+	case v.pipelineSilent(ctx):
 		v.fail(ctx, "a replication pipeline did not respond", "")
 	case v.busy || v.lagBytes() > 0:
+		v.reportProgress(ctx)
 		v.checkSoon(ctx)
 	}
+}
+
+func (v *Volume) pipelineSilent(ctx *runtime.Context) bool {
+	return slices.ContainsFunc(v.followers, func(f *follower) bool {
+		return f.watermark < v.next && ctx.Now().Sub(f.activeAt) > pipelineWaits*v.ackTimeout
+	})
+}
+
+// onPipelineActive handles the notice that a pipeline still has batches of this volume, and watches their progress.
+func (v *Volume) onPipelineActive(ctx *runtime.Context) {
+	for _, f := range v.followers {
+		if f.pipeline.Equal(ctx.Sender()) {
+			f.activeAt = ctx.Now()
+		}
+	}
+}
+
+// reportProgress tells all who wait for this volume that neither its disk nor a follower has stalled.
+func (v *Volume) reportProgress(ctx *runtime.Context) {
+	var waiting runtime.Requesters
+	waiting.Add(v.upstream, v.id)
+	for _, b := range append(slices.Clip(v.flight), &batch{items: v.pending}) {
+		for _, it := range b.items {
+			waiting.Add(it.from, it.request)
+		}
+	}
+	waiting.Progress(ctx)
 }
 
 func (v *Volume) diskOverdue(ctx *runtime.Context) bool {
@@ -123,10 +156,8 @@ func (v *Volume) onAcknowledged(ctx *runtime.Context, m *messages.ReplicateRecor
 		v.fail(ctx, "replication to "+m.Node+" failed: "+m.Error.Message, m.Node)
 		return
 	}
-	f, before := v.followers[i], v.replicatedEnd()
-	f.watermark = max(f.watermark, m.Watermark)
-	if v.replicatedEnd() > before {
-		v.progressAt = ctx.Now()
+	if f := v.followers[i]; m.Watermark > f.watermark {
+		f.watermark, f.activeAt = m.Watermark, ctx.Now()
 	}
 	v.replyToFinished(ctx)
 	v.flush(ctx)
@@ -193,7 +224,7 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 		v.acknowledge(ctx, ctx.Sender(), v.stoppedError())
 		return
 	}
-	v.next = m.End
+	v.next, v.upstream = m.End, ctx.Sender()
 	v.replicas = append(v.replicas, replica{to: ctx.Sender(), batch: m})
 	v.write(ctx)
 }

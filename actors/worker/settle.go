@@ -3,7 +3,6 @@ package worker
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -24,9 +23,10 @@ type settling struct {
 	source    int    // index of the source for the next piece
 	round     int    // complete fetches that failed verification
 	awaits    await
-	requestID uint64 // number of the pending request
-	bytes     uint64 // of the piece in flight
-	silent    int    // times the master did not answer
+	requestID uint64          // number of the pending request
+	bytes     uint64          // of the piece in flight
+	timeout   runtime.Timeout // of that piece
+	silent    int             // times the master did not answer
 
 	startsCopy  bool   // the next piece starts a new copy
 	why         string // why the existing copy is replaced; empty if it is not
@@ -132,7 +132,7 @@ func (w *Worker) onSettled(ctx *runtime.Context, m *settled) {
 // them to check their copies and starts over with the next source.
 func (w *Worker) discard(ctx *runtime.Context, s *settling) {
 	for _, node := range s.req.Sources[s.round:min(s.source+1, len(s.req.Sources))] {
-		ctx.Send(ctx.Runtime().Peer(model.NodeID(node), w.cfg.Path), &messages.CheckCopy{
+		ctx.Send(w.workerOn(ctx, node), &messages.CheckCopy{
 			Volume: s.req.Volume, Cause: "a copy made from it is not what was sealed",
 		})
 	}
@@ -189,11 +189,8 @@ func (w *Worker) outOfSources(ctx *runtime.Context, s *settling) bool {
 	return true
 }
 
-// Timeouts for sources and for the master.
-const (
-	slowLink  = 1 << 20 // bytes per second
-	maxSilent = 10
-)
+// maxSilent limits the unanswered requests for bandwidth.
+const maxSilent = 10
 
 // fetch asks a source for the piece that was granted.
 func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
@@ -201,12 +198,11 @@ func (w *Worker) fetch(ctx *runtime.Context, s *settling) {
 		return
 	}
 	s.awaits, s.requestID = awaitPiece, ctx.Rand()
-	ctx.Request(ctx.Runtime().Peer(model.NodeID(s.req.Sources[s.source]), w.cfg.Path), &messages.ReadVolume{
-		Header: &messages.Header{Request: s.requestID}, Volume: s.req.Volume, Generation: s.req.Generation,
-		Offset: s.at(), Bytes: s.bytes,
+	ctx.Request(w.workerOn(ctx, s.req.Sources[s.source]), &messages.ReadVolume{
+		Header: &messages.Header{Request: s.requestID, Background: true}, Volume: s.req.Volume,
+		Generation: s.req.Generation, Offset: s.at(), Bytes: s.bytes,
 	})
-	timeout := pieceTimeout.Get(ctx) + time.Duration(s.bytes)*time.Second/slowLink
-	ctx.After(timeout, settleDue{s.req.Volume, s.requestID})
+	s.timeout.Start(ctx, pieceTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }
 
 // onSettleDue handles a timeout of the master or of a source, or the end of a rate-limit pause.
@@ -221,6 +217,7 @@ func (w *Worker) onSettleDue(ctx *runtime.Context, m settleDue) {
 	case awaitTurn:
 		w.fetch(ctx, s)
 	case awaitPiece:
+		ctx.Cancel(w.workerOn(ctx, s.req.Sources[s.source]), s.requestID)
 		s.source++
 		w.fetch(ctx, s)
 	}

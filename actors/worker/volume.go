@@ -36,9 +36,9 @@ type Volume struct {
 	flight       []*batch  // written or being written, oldest first, not yet answered
 	checking     bool      // a checkDue timer is set
 
-	replicas   []replica // follower only: batches to write
-	next       uint64    // offset of the next replicated batch
-	progressAt time.Time // primary only: when the slowest follower last advanced or had no lag
+	replicas []replica  // follower only: batches to write
+	next     uint64     // offset of the next replicated batch
+	upstream *actor.PID // follower only: the pipeline that sends them
 
 	stopped   string // why no more appends are taken
 	suspect   string // the member that caused the stop
@@ -93,6 +93,8 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 		v.onReplicated(ctx, m)
 	case *messages.ReplicateRecordsReply:
 		v.onAcknowledged(ctx, m)
+	case *messages.Progress:
+		v.onPipelineActive(ctx)
 	case checkDue:
 		v.onCheck(ctx)
 	case *actor.Terminated:

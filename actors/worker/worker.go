@@ -138,6 +138,8 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onRecordRead(ctx, m)
 	case *messages.AppendRecordsReply:
 		w.onRecordAppended(ctx, m)
+	case *messages.Progress:
+		w.onProgress(ctx, m)
 	case recordDue:
 		w.onRecordDue(ctx, m)
 	case *messages.ReadVolume:

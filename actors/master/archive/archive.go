@@ -89,6 +89,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onReleaseBackup(ctx, m)
 	case *messages.DescribeArchive:
 		a.onDescribe(ctx, m)
+	case *messages.Progress:
+		a.onProgress(ctx, m)
 	case messages.Headed:
 		a.onReply(ctx, m)
 	}
@@ -177,6 +179,14 @@ func await[R messages.Headed](
 		}
 	}
 	return &messages.Header{Request: a.number}
+}
+
+func (a *Archive) onProgress(ctx *runtime.Context, m *messages.Progress) {
+	for _, t := range a.tasks() {
+		if slices.Contains(m.Requests, t.number) {
+			t.since = ctx.Now()
+		}
+	}
 }
 
 func (a *Archive) onReply(ctx *runtime.Context, m messages.Headed) {

@@ -86,6 +86,8 @@ func (c *Compactor) Receive(ctx *runtime.Context, msg any) {
 		c.onBandwidth(ctx, m)
 	case *messages.BeginReply:
 		c.onBegun(ctx, m)
+	case *messages.Progress:
+		c.onProgress(ctx, m)
 	case *messages.CopyRecordReply:
 		c.onCopied(ctx, m)
 	case *messages.ReportVolumesReply:

@@ -19,7 +19,7 @@ var (
 	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
 	// again.
 	passWaiting = runtime.NewKnob("compaction.passWaiting", 4, 1)
-	// Timeouts: moveTimeout from a move's grant until all members have the extent, stepLimit for one reply.
+	// Times without progress: moveTimeout until all members have the extent, stepLimit for one reply.
 	// moveTimeout must exceed the delay with which a worker syncs tier 3.
 	moveTimeout = runtime.NewKnob("compaction.moveTimeout", 15*time.Second, 3*time.Second)
 	stepLimit   = runtime.NewKnob("compaction.stepLimit", 10*time.Second, 500*time.Millisecond)

@@ -26,13 +26,14 @@ type move struct {
 	id       uint64 // of the request, the item and the grant of every step
 	named    *messages.NamedExtent
 	step     moveStep
-	began    time.Time           // when its bandwidth was granted
+	began    time.Time           // when its bandwidth was granted, or it last made progress
 	since    time.Time           // of the step
 	row      *messages.VolumeRow // of the volume that it leaves
 	tried    []string            // sources, in order; the last is that of the current order
 	target   uint64              // volume that was granted for it
 	replicas []string            // that must hold it
 	proven   []string            // members that have fsynced it
+	behind   map[string]uint64   // the watermarks of the other members
 	extent   *messages.Extent
 	proposal uint64
 }
@@ -43,7 +44,7 @@ func (c *Compactor) start(ctx *runtime.Context, n *messages.NamedExtent) {
 		return // the next pass finds it again
 	}
 	c.next++
-	m := &move{id: c.next, named: n, row: row, began: ctx.Now()}
+	m := &move{id: c.next, named: n, row: row, began: ctx.Now(), behind: make(map[string]uint64)}
 	c.pass.moves = append(c.pass.moves, m)
 	c.pass.bytes += n.Extent.BodyBytes
 	c.to(ctx, m, moveWaiting)
@@ -154,6 +155,15 @@ func (c *Compactor) onBegun(ctx *runtime.Context, r *messages.BeginReply) {
 	}
 }
 
+// onProgress restarts the timeouts of copies that are advancing.
+func (c *Compactor) onProgress(ctx *runtime.Context, p *messages.Progress) {
+	for _, id := range p.Requests {
+		if m := c.moveOf(id, moveCopying); m != nil {
+			m.since, m.began = ctx.Now(), ctx.Now()
+		}
+	}
+}
+
 // onCopied handles the worker's reply. Only a failure of the source counts against the source.
 func (c *Compactor) onCopied(ctx *runtime.Context, r *messages.CopyRecordReply) {
 	m := c.moveOf(r.Header.GetRequest(), moveCopying)
@@ -231,5 +241,7 @@ func (c *Compactor) onHeld(ctx *runtime.Context, r *messages.ReportVolumesReply)
 		}
 	case v == nil || v.Fenced || v.Stopped && v.End < m.extent.Offset+m.extent.RecordBytes: // else it is being synced
 		c.end(ctx, m)
+	case v.Watermark > m.behind[r.Node]:
+		m.behind[r.Node], m.began = v.Watermark, ctx.Now()
 	}
 }

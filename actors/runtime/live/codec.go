@@ -1,8 +1,6 @@
 package live
 
 import (
-	"bytes"
-
 	"google.golang.org/grpc/encoding"
 	grpcproto "google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
@@ -12,8 +10,7 @@ import (
 	"tiercel/messages"
 )
 
-// bulkCodec is gRPC's protobuf codec with fewer copies of a BulkFrame's payload: none when it is sent, one when it is
-// received. A node with the plain codec reads and writes the same frames.
+// bulkCodec is gRPC's protobuf codec, except that it sends the parts of a frame as its payload without copying them.
 type bulkCodec struct{ encoding.CodecV2 }
 
 func newBulkCodec() bulkCodec { return bulkCodec{encoding.GetCodecV2(grpcproto.Name)} }
@@ -25,29 +22,38 @@ const envelopeField, payloadField = 4, 2
 // two. The frame belongs to its lane, so it may be changed meanwhile.
 func (c bulkCodec) Marshal(v any) (mem.BufferSlice, error) {
 	f, ok := v.(*messages.BulkFrame)
-	if !ok || f.Envelope == nil {
+	if !ok || len(f.Envelope.GetParts()) == 0 {
 		return c.CodecV2.Marshal(v)
 	}
-	payload := f.Envelope.Payload
-	f.Envelope.Payload = nil
+	parts, size := f.Envelope.Parts, f.Envelope.PayloadBytes()
+	f.Envelope.Parts = nil
 	head, err := proto.Marshal(f)
-	f.Envelope.Payload = payload
+	f.Envelope.Parts = parts
 	head = protowire.AppendTag(head, envelopeField, protowire.BytesType)
-	head = protowire.AppendVarint(head, uint64(protowire.SizeTag(payloadField)+protowire.SizeBytes(len(payload))))
+	head = protowire.AppendVarint(head, uint64(protowire.SizeTag(payloadField)+protowire.SizeBytes(size)))
 	head = protowire.AppendTag(head, payloadField, protowire.BytesType)
-	head = protowire.AppendVarint(head, uint64(len(payload)))
-	return mem.BufferSlice{mem.SliceBuffer(head), mem.SliceBuffer(payload)}, err
+	out := append(make(mem.BufferSlice, 0, 1+len(parts)), mem.SliceBuffer(protowire.AppendVarint(head, uint64(size))))
+	for _, part := range parts {
+		out = append(out, mem.SliceBuffer(part))
+	}
+	return out, err
 }
 
-// Unmarshal copies the pieces, which gRPC uses again, into one buffer that the frame keeps.
+// inFrame receives the frames of a connection. The payload of a frame is valid until the next one is received.
+type inFrame struct {
+	frame  *messages.BulkFrame
+	buffer []byte
+}
+
+// Unmarshal decodes a frame without allocating memory for its payload.
 func (c bulkCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	f, ok := v.(*messages.BulkFrame)
+	in, ok := v.(*inFrame)
 	if !ok {
 		return c.CodecV2.Unmarshal(data, v)
 	}
-	pieces := make([][]byte, len(data))
-	for i, piece := range data {
-		pieces[i] = piece.ReadOnlyData()
+	in.frame, in.buffer = &messages.BulkFrame{}, in.buffer[:0]
+	for _, piece := range data {
+		in.buffer = append(in.buffer, piece.ReadOnlyData()...)
 	}
-	return messages.UnmarshalShared(bytes.Join(pieces, nil), f) // Join does not clear its buffer first
+	return messages.UnmarshalShared(in.buffer, in.frame)
 }

@@ -32,7 +32,7 @@ const (
 	keepaliveTimeout  = 5 * time.Second
 	connectTimeout    = 3 * time.Second
 	handshakeTimeout  = 10 * time.Second // of a connection that a peer opens
-	// A peer has one stream for control and, on another connection, one for bulk.
+	// A peer needs one stream on each connection.
 	maxStreams           = 16
 	maxStreamHeaderBytes = 16 << 10
 	firstRetry           = 100 * time.Millisecond

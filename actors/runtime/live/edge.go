@@ -33,7 +33,7 @@ type Edge struct {
 const (
 	edgePath   = "edge"
 	edgeShards = 64 // a power of two
-	// budgetMargin is added to the budget of a request, because actors check their deadlines only periodically.
+	// budgetMargin is added to the budget for a local actor, which checks it too, and has a more precise error.
 	budgetMargin = time.Second
 )
 
@@ -47,6 +47,7 @@ type edgeShard struct {
 type pendingAsk struct {
 	answer chan answer
 	timer  *time.Timer
+	budget time.Duration // 0: none
 }
 
 type answer struct {
@@ -78,8 +79,8 @@ const NoActor = "no_actor"
 
 // Ask sends msg to an actor and waits for the message whose header carries the same request id, which Ask assigns and
 // writes into msg's header; msg belongs to the receiver from then on. Errors: invalid_argument when msg has no header,
-// unavailable when there is no such actor on this node or the node is stopping, deadline_exceeded when ctx or the
-// budget in msg's header ends first; the request may still have taken effect.
+// unavailable when there is no such actor on this node or the node is stopping, deadline_exceeded when ctx ends or the
+// request makes no progress for the budget in its header. The request is then cancelled, but may have taken effect.
 func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
 	const op = "ask an actor"
 	header := msg.GetHeader()
@@ -97,15 +98,19 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 		spans.Mark(ctx, header)
 	}
 	q := e.idle.Get().(*pendingAsk)
+	local := to.GetAddress() == e.pid.Address
+	var overdue <-chan time.Time
+	if q.budget = time.Duration(header.BudgetMs) * time.Millisecond; q.budget > 0 {
+		if local {
+			q.budget += budgetMargin
+		}
+		q.timer.Reset(q.budget)
+		overdue = q.timer.C
+	}
 	shard := &e.shards[id%edgeShards]
 	shard.mu.Lock()
 	shard.pending[id] = q
 	shard.mu.Unlock()
-	var overdue <-chan time.Time
-	if budget := time.Duration(header.BudgetMs) * time.Millisecond; budget > 0 {
-		q.timer.Reset(budget + budgetMargin)
-		overdue = q.timer.C
-	}
 	defer e.recycle(q)
 	e.post(to, &actor.MessageEnvelope{Message: msg, Sender: e.pid})
 	select {
@@ -117,6 +122,11 @@ func (e *Edge) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (pro
 	if e.take(id) == nil { // the reply is being delivered right now
 		a := <-q.answer
 		return a.reply, a.err
+	}
+	if local {
+		e.node.system.Root.RequestWithCustomSender(to, &messages.Abandon{Request: id}, e.pid)
+	} else {
+		e.node.CancelBulk(to, e.pid, id)
 	}
 	return nil, model.Errorf(model.CodeDeadlineExceeded, op, "no answer from %s in time: %w", to.GetId(),
 		cmp.Or(ctx.Err(), context.DeadlineExceeded))
@@ -183,12 +193,28 @@ func (e *Edge) SendUserMessage(_ *actor.PID, message any) {
 			return
 		}
 	}
+	if m, ok := msg.(*messages.Progress); ok {
+		e.onProgress(m)
+		return
+	}
 	reply, ok := msg.(messages.Headed)
 	if !ok {
 		e.late.Add(1)
 		return
 	}
 	e.complete(reply.GetHeader().GetRequest(), answer{reply: reply})
+}
+
+// onProgress restarts the timeouts of pending requests.
+func (e *Edge) onProgress(m *messages.Progress) {
+	for _, id := range m.Requests {
+		shard := &e.shards[id%edgeShards]
+		shard.mu.Lock()
+		if q := shard.pending[id]; q != nil && q.budget > 0 {
+			q.timer.Reset(q.budget)
+		}
+		shard.mu.Unlock()
+	}
 }
 
 func (e *Edge) complete(id uint64, a answer) {

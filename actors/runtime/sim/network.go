@@ -21,6 +21,7 @@ type link struct {
 	grace  time.Duration // ... unless they are due by this time
 	last   time.Duration // delivery time of the newest message
 	delay  *Span         // nil: the world's
+	bulk   *connection   // nil: none
 }
 
 func (w *World) link(from, to model.NodeID) *link {
@@ -40,6 +41,8 @@ type frame struct {
 	payload []byte     // an encoded Envelope, or nil when system is set
 	system  any        // a fresh *actor.Watch or *actor.Terminated
 	name    string     // of the message's type
+	to      *actor.PID
+	bulk    *messages.Envelope // nil unless it uses the bulk transport
 }
 
 // resolve implements actor.AddressResolver: every address but our own is over
@@ -74,12 +77,22 @@ func (p *process) ship(pid, sender *actor.PID, envelope *messages.Envelope, err 
 		return
 	}
 	envelope.To = runtime.MarkOf(pid)
-	payload, err := proto.MarshalOptions{Deterministic: true}.Marshal(envelope)
-	if err != nil {
-		runtime.Refuse(p, pid, err)
-		return
+	f := &frame{target: pid.Id, sender: sender, payload: wire(envelope), name: envelope.GetType(), to: pid}
+	if len(envelope.Parts) > 0 {
+		f.bulk = envelope
 	}
-	p.transmit(pid.Address, &frame{target: pid.Id, sender: sender, payload: payload, name: envelope.GetType()})
+	p.transmit(pid.Address, f)
+}
+
+// wire encodes an envelope as its receiver gets it.
+func wire(e *messages.Envelope) []byte {
+	data, err := proto.Marshal(&messages.Envelope{
+		Type: e.Type, Payload: e.Joined(), Origin: e.Origin, Incarnation: e.Incarnation, To: e.To,
+	})
+	if err != nil {
+		panic(err) // a node's id is not UTF-8
+	}
+	return data
 }
 
 // SendSystemMessage implements actor.Process. Only death-watch crosses a network.
@@ -121,20 +134,32 @@ func (p *process) transmit(address string, f *frame) {
 			tap(p.node.id, to, f.name, len(f.payload))
 		}
 	}
-	p.schedule(l, to, f)
+	p.send(l, there, f)
 	if f.system == nil && w.chaos.Duplicate > 0 && w.random.Float64() < w.chaos.Duplicate {
-		p.schedule(l, to, f)
+		p.send(l, there, f)
 	}
 }
 
-// schedule decides when a frame arrives.
-func (p *process) schedule(l *link, to model.NodeID, f *frame) {
-	w := p.world
-	delay := w.options.Network
-	if l.delay != nil {
-		delay = *l.delay
+func (p *process) send(l *link, there *Node, f *frame) {
+	if f.bulk != nil && p.connect(there) != nil {
+		l.bulk.push(f)
+		return
 	}
-	due := w.now + w.draw(delay)
+	p.schedule(l, there.id, f, p.world.occupy(p.node, there, len(f.payload)))
+}
+
+func (w *World) delayOf(l *link) Span {
+	if l.delay != nil {
+		return *l.delay
+	}
+	return w.options.Network
+}
+
+// schedule decides when a frame arrives that first waits in queues for the given time.
+func (p *process) schedule(l *link, to model.NodeID, f *frame, queued time.Duration) {
+	w := p.world
+	delay := w.delayOf(l)
+	due := w.now + queued + w.draw(delay)
 	if f.system == nil && w.chaos.Reorder > 0 && w.random.Float64() < w.chaos.Reorder {
 		due += w.draw(Span{0, 10 * delay.Max})
 	} else {
@@ -238,6 +263,7 @@ func (w *World) SetDelay(from, to model.NodeID, s Span) {
 
 // snap breaks the connection. Messages in flight that are due after grace are lost.
 func (l *link) snap(grace time.Duration) {
+	l.bulk = nil
 	l.breaks++
 	l.grace = grace
 }

@@ -24,6 +24,7 @@ type Node struct {
 	latest      *process // the running process, or the last one
 	halted      error
 
+	nic          nic
 	messageDelay func(message string) time.Duration // nil: none
 
 	pausedUntil time.Duration

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"log/slog"
 	"regexp"
 	"time"
@@ -23,6 +24,9 @@ type Options struct {
 	// Detect is how long a lost node or link goes unnoticed by death-watch.
 	// Default 100 ms to 2 s.
 	Detect Span
+	// FrameBytes is the payload of a frame on a limited link. Default 4 KiB, a sixteenth of a live node's, because
+	// simulated files and bandwidths are small.
+	FrameBytes int
 	// ShareLocal lets actors of one node share the messages they send each other,
 	// as live ones do. By default each gets its own copy, so that a message changed
 	// after sending shows.
@@ -41,6 +45,7 @@ func (o *Options) fill() {
 	o.Step = o.Step.or(time.Microsecond, 20*time.Microsecond)
 	o.Disk = o.Disk.or(20*time.Microsecond, 2*time.Millisecond)
 	o.Detect = o.Detect.or(100*time.Millisecond, 2*time.Second)
+	o.FrameBytes = cmp.Or(o.FrameBytes, 4<<10)
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}

@@ -1,0 +1,71 @@
+package bulk
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Receiver reassembles the messages of one connection. The zero value is ready for use.
+type Receiver struct {
+	frames  uint64
+	partial map[uint64]*messages.BulkFrame // by number; RemainingBytes is what is missing
+}
+
+// Receive handles a frame. It keeps the frame, but copies its payload. It returns the message that the frame completes,
+// and the acknowledgement to send; either may be nil. After an error (corrupt), the connection must be closed.
+func (r *Receiver) Receive(f *messages.BulkFrame) (complete *messages.BulkFrame, ack *messages.BulkAck, err error) {
+	const op = "receive a frame"
+	if r.frames++; f.Ping != nil {
+		ack = &messages.BulkAck{Frames: r.frames}
+		for _, number := range f.Ping.Aborted {
+			delete(r.partial, number)
+		}
+	}
+	if f.Envelope == nil {
+		return nil, ack, nil
+	}
+	data, parts := f.Envelope.Payload, f.Envelope.Parts
+	m, missing := r.partial[f.Message], uint64(f.Envelope.PayloadBytes())+f.RemainingBytes
+	switch {
+	case max(missing, f.RemainingBytes) > runtime.MaxBulkBytes || m != nil && m.RemainingBytes != missing:
+		return nil, nil, model.Errorf(model.CodeCorrupt, op, "message %d has an invalid length", f.Message)
+	case m == nil && f.RemainingBytes > 0 && len(r.partial) >= maxPartial*len(frameCost):
+		return nil, nil, model.Errorf(model.CodeCorrupt, op, "more than %d messages are incomplete", len(r.partial))
+	case m == nil:
+		m = f
+		m.Envelope.Payload, m.Envelope.Parts = make([]byte, 0, missing), nil
+	}
+	m.Envelope.Payload = append(m.Envelope.Payload, data...)
+	for _, part := range parts {
+		m.Envelope.Payload = append(m.Envelope.Payload, part...)
+	}
+	if m.RemainingBytes = f.RemainingBytes; m.RemainingBytes == 0 {
+		delete(r.partial, f.Message)
+		return m, ack, nil
+	}
+	if r.partial == nil {
+		r.partial = make(map[uint64]*messages.BulkFrame)
+	}
+	r.partial[f.Message] = m
+	return nil, ack, nil
+}
+
+// Message addresses a result of runtime.SealBulk, for Sender.Push. sender may be nil.
+func Message(to, sender *actor.PID, e *messages.Envelope) *messages.BulkFrame {
+	e.To = runtime.MarkOf(to)
+	return &messages.BulkFrame{
+		Target: to.Id, SenderAddress: sender.GetAddress(), SenderPath: sender.GetId(), Envelope: e,
+	}
+}
+
+// Notify sends a messages.Progress to each of the requesters that still runs.
+func Notify(system *actor.ActorSystem, progressed []*messages.Requests) {
+	for _, of := range progressed {
+		if process, ok := system.ProcessRegistry.GetLocal(of.Actor); ok {
+			process.SendUserMessage(system.NewLocalPID(of.Actor), &messages.Progress{Requests: of.Ids})
+		}
+	}
+}
