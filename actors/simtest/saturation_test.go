@@ -119,7 +119,7 @@ func TestStory_ManyWritersOnFullLinksGetAllCopies(t *testing.T) {
 	c.finish()
 }
 
-// TestSaturationSeeds overloads a healthy cluster with writes of all sizes and tiers. It varies limits, but no timeouts.
+// TestSaturationSeeds overloads a healthy cluster with writes of all sizes and tiers. It varies no timeouts.
 func TestSaturationSeeds(t *testing.T) {
 	knobs := regexp.MustCompile(`^(worker|gateway)\..*(Bytes|Messages|Items)$`)
 	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
