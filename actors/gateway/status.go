@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/affected"
 	"tiercel/cluster/license"
+	"tiercel/cluster/network"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
 	"tiercel/cluster/warning"
@@ -65,6 +66,11 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	// The warnings of the licence say what to do.
 	degraded = degraded || license.EndCostsCopies(s.GetCluster().GetLicense(), license.CountWorkers(s.Workers))
 	degraded = warnOfWorkers(s) || degraded
+	if s.Ready {
+		s.Network = g.master.Network
+		s.Warnings = append(s.Warnings, network.Warnings(s.Network)...)
+		degraded = degraded || s.Network.GetCut() > 0
+	}
 	if s.State == "healthy" && g.master.Reason == "" && allFull(s) {
 		degraded = true
 		s.Warnings = append(s.Warnings, warning.WritesBlocked.Newf(

@@ -12,5 +12,5 @@
 // Invariants: a node that was started to join never bootstraps a cluster; an announcement of an older epoch changes
 // nothing; no other actor runs before the node is admitted.
 //
-// Read first: member.go (messages), greet.go (joining), serve.go (heartbeats).
+// Read first: member.go (messages), greet.go (joining), serve.go (heartbeats), probe.go (the network).
 package member

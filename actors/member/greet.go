@@ -23,6 +23,7 @@ type clusterSaved struct {
 func (m *Member) onStarted(ctx *runtime.Context) {
 	id := m.cfg.Identity()
 	m.began, m.savedPeers = ctx.Now(), id.Peers
+	m.probing.since = ctx.Now()
 	own := ctx.Runtime().Address()
 	for _, address := range slices.Concat(m.cfg.Join, id.Peers) {
 		if address != "" && address != own && !slices.Contains(m.greeted, address) {
@@ -376,9 +377,7 @@ func (m *Member) onIAmHere(ctx *runtime.Context, i *messages.IAmHere) {
 		m.acceptPeer(ctx, c.from, c.greet)
 		return
 	}
-	if p := m.peers[i.Node]; p != nil && p.ping == number {
-		p.latency, p.ping, p.lastSeen = ctx.Now().Sub(p.pingAt), 0, ctx.Now()
-	}
+	m.onProbeReply(ctx, i)
 }
 
 func (m *Member) onCheckDue(ctx *runtime.Context, d checkDue) {

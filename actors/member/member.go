@@ -42,7 +42,6 @@ const (
 	greetLinger  = 300 * time.Millisecond // for the other answers after the first
 	greetAgain   = 500 * time.Millisecond
 	maxPeers     = 100_000
-	pingsPerBeat = 3
 )
 
 type phase uint8
@@ -76,7 +75,7 @@ type Member struct {
 	nextPeer          int           // index of the peer that findMaster asks next
 	// greetRounds counts the calls of greetSilent.
 	greetRounds int
-	pinged      int
+	probing     probing
 	capacity    *messages.CapacityReport
 	savedPeers  []string // addresses in node.yaml
 	saving      bool
@@ -97,8 +96,6 @@ type peer struct {
 	raftID      uint64
 	lastSeen    time.Time // when it answered last
 	latency     time.Duration
-	pingAt      time.Time
-	ping        uint64
 }
 
 func (p *peer) claim() health.Claim {

@@ -33,6 +33,9 @@ func (m *Member) serve(ctx *runtime.Context) {
 		m.findMaster(ctx)
 	}
 	m.checkAddress(ctx)
+	if len(m.peers) > 0 && m.probing.due.Sub(now) < m.tickEvery()/2 { // the tick nearest to the due time
+		m.probe(ctx)
+	}
 	if !now.Before(m.beatAt) {
 		m.beat(ctx)
 	}
@@ -139,11 +142,10 @@ func (m *Member) keepInterval(ctx *runtime.Context, askedInterval time.Duration)
 	}
 }
 
-// beat sends one heartbeat and measures the latency to a few peers.
+// beat sends one heartbeat.
 func (m *Member) beat(ctx *runtime.Context) {
 	now := ctx.Now()
 	m.beatAt = now.Add(m.beatEvery())
-	m.ping(ctx)
 	if m.master == nil {
 		return
 	}
@@ -161,18 +163,6 @@ func (m *Member) beat(ctx *runtime.Context) {
 		}
 	}
 	ctx.Request(ctx.Runtime().Master(messages.MembershipPath), beat)
-}
-
-func (m *Member) ping(ctx *runtime.Context) {
-	nodes := slices.Sorted(maps.Keys(m.peers))
-	for range min(pingsPerBeat, len(nodes)) {
-		node := nodes[m.pinged%len(nodes)]
-		m.pinged++
-		p := m.peers[node]
-		p.ping, p.pingAt = ctx.Rand(), ctx.Now()
-		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath),
-			&messages.AreYouThere{Header: &messages.Header{Request: p.ping}})
-	}
 }
 
 // onMasterReady stores a master's announcement unless a newer one is known. An empty message is a request from this

@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"tiercel/cluster/network"
 	"tiercel/cluster/placement"
 	"tiercel/messages"
 )
@@ -13,6 +14,7 @@ type View struct {
 	// By node:
 	Space  map[string]*placement.Space     // the newest report of its disk
 	Scores map[string]*messages.WorkerView // the newest reply of the placement actor
+	Cuts   network.Cuts
 }
 
 // NewView returns an empty view.

@@ -118,6 +118,14 @@ groups:
           description: >-
             Run 'tiercel status' to see which. Add space to a full one; for a failing one run 'tiercel drain WORKER'.
 
+      - alert: TiercelNetworkBetweenHosts
+        expr: max by (job, problem) (last_over_time(tiercel_cluster_troubled_host_pairs{problem!="saturated"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The network between some running hosts is {{ $labels.problem }}.
+          description: Run 'tiercel status' to see which. Check firewalls, routes and packet loss between them.
+
       - alert: TiercelReadOnly
         expr: max by (job) (last_over_time(tiercel_cluster_state{state="read_only"}[2m])) == 1
         for: 3m

@@ -283,6 +283,21 @@ tests:
         exp_samples:
           - {labels: '{alertname="TiercelDiskTakesNothing"}', value: 1}
 
+  - name: NetworkBetweenHosts
+    interval: 1m
+    input_series:
+      - *up
+      - series: tiercel_cluster_troubled_host_pairs{problem="cut",job="tiercel",instance="a"}
+        values: 0x4 1x30
+      - series: tiercel_cluster_troubled_host_pairs{problem="saturated",job="tiercel",instance="a"}
+        values: 3x35
+    promql_expr_test:
+      - {expr: *firing, eval_time: 9m, exp_samples: []}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="TiercelNetworkBetweenHosts"}', value: 1}
+
   - name: ReadOnly
     interval: 1m
     input_series:

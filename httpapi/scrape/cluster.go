@@ -64,6 +64,18 @@ var clusterFamilies = []metrics.Family[*figures]{
 			emit(float64(failing), "failing")
 			emit(float64(slow), "slow")
 		}),
+	metrics.Many("tiercel_cluster_troubled_host_pairs", "problem", "Pairs of hosts that are cut, slow, saturated.",
+		func(f *figures, emit metrics.Emit) {
+			emit(float64(f.reply.Network.GetCut()), "cut")
+			emit(float64(f.reply.Network.GetSlow()), "slow")
+			emit(float64(f.reply.Network.GetSaturated()), "saturated")
+		}),
+	metrics.Many("tiercel_cluster_host_pair_problem", "from problem to", "1 for each such pair; up to 6 for a problem.",
+		func(f *figures, emit metrics.Emit) {
+			for _, p := range f.reply.Network.GetPairs() {
+				emit(1, p.From.GetHost(), strings.ToLower(p.Kind.String()), p.To.GetHost())
+			}
+		}),
 	byDiskType("tiercel_cluster_capacity_bytes", "Size of the disks.",
 		func(d *api.DiskCapacity) int64 { return d.TotalBytes }),
 	byDiskType("tiercel_cluster_used_bytes", "Space that volumes take, all copies counted.",

@@ -50,7 +50,7 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 	m := &messages.MasterReady{
 		Node: string(ctx.Runtime().Node()), EpochGeneration: c.Cluster.GetGeneration(), EpochTerm: c.cfg.Term,
 		Ready: c.ready, Reason: c.reason, Cluster: c.Cluster, Address: ctx.Runtime().Address(),
-		Incarnation: ctx.Runtime().Incarnation(), Space: c.space,
+		Incarnation: ctx.Runtime().Incarnation(), Space: c.space, Network: c.networkStatus,
 	}
 	m.Capacity, m.Roster, m.RosterAfter = c.capacity(ctx), c.roster.Newest(), after
 	m.Silent, m.SilentWorkers = c.silent(ctx.Now())
@@ -126,6 +126,7 @@ func (c *Coordinator) onAnnounceDue(ctx *runtime.Context) {
 	ctx.After(c.cfg.MasterInterval, announceDue{})
 	copy(c.announced[:], c.announced[1:])
 	c.announced[len(c.announced)-1] = c.roster.Newest()
+	c.networkStatus, c.Cuts = c.network.Judge(string(ctx.Runtime().Node()), c.Nodes, c.Rows, ctx.Now())
 	c.announce(ctx)
 }
 

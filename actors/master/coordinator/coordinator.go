@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/master/coordinator/volumes"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/network"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/roster"
@@ -72,6 +73,9 @@ type Coordinator struct {
 
 	// wrongClocks are warnings about the clocks of nodes.
 	wrongClocks []string
+
+	network       *network.Map
+	networkStatus *messages.NetworkStatus // as of the last periodic announcement
 }
 
 type housekeeping struct{}
@@ -91,6 +95,7 @@ func New(cfg Config) *Coordinator {
 		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
+		network: network.NewMap(),
 	}
 	keeper := volumes.Config{Term: cfg.Term, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick}
 	c.volumes = volumes.New(keeper, c.View, c)
@@ -112,6 +117,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.deliver(ctx, m.Outcomes)
 	case *messages.CapacityReport:
 		c.onCapacity(ctx, m)
+	case *messages.NetworkReport:
+		c.network.Report(m, ctx.Now())
 	case *messages.SpaceReport:
 		c.onSpace(m)
 	case *messages.WrongClocks:
@@ -158,6 +165,7 @@ func (c *Coordinator) onStarted(ctx *runtime.Context) {
 // onCapacity stores the report of a worker's disk and passes it on. Bytes that were granted and have not arrived
 // count against this report, and no longer after it: by then they have arrived, or the write was given up.
 func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityReport) {
+	c.network.Heard(m.Node, ctx.Now())
 	old := c.Space[m.Node]
 	c.Space[m.Node] = &placement.Space{Report: m, At: ctx.Now()}
 	ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)

@@ -1,0 +1,79 @@
+package member
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/network"
+	"tiercel/messages"
+)
+
+// probing is the state with which a node watches the network to its peers.
+type probing struct {
+	prober   network.Prober
+	backlogs network.Backlogs
+	since    time.Time // when the actor started
+	due      time.Time
+	reported bool // the last report was not empty
+}
+
+// probeNumber returns the request number of a probe that is sent now. It counts nanoseconds, so a reply gives the round
+// trip however late it is.
+func (m *Member) probeNumber(ctx *runtime.Context) uint64 {
+	return m.cfg.Boot + uint64(ctx.Now().Sub(m.probing.since))
+}
+
+// probe reports the results of earlier rounds to the master, and starts the next round.
+func (m *Member) probe(ctx *runtime.Context) {
+	p, self := &m.probing, string(ctx.Runtime().Node())
+	p.due = ctx.Now().Add(network.RoundEvery)
+	nodes, silent := slices.Sorted(maps.Keys(m.peers)), m.master.GetSilent()
+	sent, waiting := m.transfers(ctx, nodes)
+
+	skip := silent // otherwise every node would report a dead worker
+	if m.master.GetNode() == self {
+		skip = nil
+	}
+	report := &messages.NetworkReport{
+		Node: self, Reached: p.prober.Reached(silent),
+		Problems: slices.Concat(p.prober.Problems(skip), p.backlogs.Update(sent, ctx.Now())),
+	}
+	found := len(report.Problems)+len(report.Reached) > 0
+	if m.master != nil && (found || p.reported) {
+		ctx.Send(ctx.Runtime().Master(messages.CoordinatorPath), report)
+	}
+	p.reported = found
+
+	for _, node := range p.prober.Round(self, nodes, slices.Concat(silent, waiting)) {
+		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.MemberPath),
+			&messages.AreYouThere{Header: &messages.Header{Request: m.probeNumber(ctx)}})
+	}
+}
+
+// transfers returns the transport's counters by peer, and the peers with an overdue message.
+func (m *Member) transfers(ctx *runtime.Context, nodes []string) (sent []network.Sent, waiting []string) {
+	byAddress := make(map[string]runtime.Transfer)
+	for _, t := range ctx.Runtime().Transfers() {
+		byAddress[t.Address] = t
+	}
+	for _, node := range nodes {
+		if t, ok := byAddress[m.peers[node].address]; ok {
+			sent = append(sent, network.Sent{Peer: node, Bytes: t.SentBytes, Backlogged: t.Backlogged})
+			if t.Oldest >= network.RoundEvery/2 {
+				waiting = append(waiting, node)
+			}
+		}
+	}
+	return sent, waiting
+}
+
+func (m *Member) onProbeReply(ctx *runtime.Context, i *messages.IAmHere) {
+	roundTrip := time.Duration(m.probeNumber(ctx) - i.Header.GetRequest())
+	if p := m.peers[i.Node]; p != nil && roundTrip >= 0 && roundTrip <= ctx.Now().Sub(m.probing.since) {
+		p.latency, p.lastSeen = roundTrip, ctx.Now()
+		m.probing.prober.Answered(i.Node, roundTrip)
+	}
+}
