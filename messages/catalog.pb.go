@@ -1380,6 +1380,7 @@ type ClusterStatusReply struct {
 	Expiry        *ExpiryRow             `protobuf:"bytes,62,opt,name=expiry,proto3" json:"expiry,omitempty"`
 	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"` // some file may be evicted
 	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`          // added by the gateway; empty without a master
+	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`      // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1606,6 +1607,13 @@ func (x *ClusterStatusReply) GetEvictable() bool {
 func (x *ClusterStatusReply) GetSpace() *SpaceReport {
 	if x != nil {
 		return x.Space
+	}
+	return nil
+}
+
+func (x *ClusterStatusReply) GetNetwork() *NetworkStatus {
+	if x != nil {
+		return x.Network
 	}
 	return nil
 }
@@ -4775,7 +4783,7 @@ var File_messages_catalog_proto protoreflect.FileDescriptor
 const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/catalog.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
+	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -4906,7 +4914,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
-	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\xfb\b\n" +
+	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\xb0\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -4939,7 +4947,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
 	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
 	"\tevictable\x18? \x01(\bR\tevictable\x12-\n" +
-	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\"X\n" +
+	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
+	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\"X\n" +
 	"\aTierUse\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05files\x18\x02 \x01(\x03R\x05files\x12#\n" +
@@ -5280,9 +5289,10 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*LicenseInfo)(nil),          // 81: tiercel.v1.LicenseInfo
 	(*ExpiryRow)(nil),            // 82: tiercel.v1.ExpiryRow
 	(*SpaceReport)(nil),          // 83: tiercel.v1.SpaceReport
-	(*Command)(nil),              // 84: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 85: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 86: tiercel.v1.ReaderPin
+	(*NetworkStatus)(nil),        // 84: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 85: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 86: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 87: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	59,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5336,79 +5346,80 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	81,  // 48: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
 	82,  // 49: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
 	83,  // 50: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	59,  // 51: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	20,  // 52: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	59,  // 53: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	60,  // 54: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	22,  // 55: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	23,  // 56: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	59,  // 57: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	59,  // 58: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	60,  // 59: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	26,  // 60: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	75,  // 61: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	59,  // 62: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	59,  // 63: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	60,  // 64: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	18,  // 65: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	30,  // 66: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	84,  // 67: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	85,  // 68: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	84,  // 69: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	60,  // 70: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	59,  // 71: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	59,  // 72: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	60,  // 73: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	60,  // 74: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	60,  // 75: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	59,  // 76: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	47,  // 77: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	74,  // 78: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 79: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	4,   // 80: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	6,   // 81: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	11,  // 82: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	50,  // 83: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	53,  // 84: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	19,  // 85: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	24,  // 86: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	27,  // 87: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	55,  // 88: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	9,   // 89: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	59,  // 90: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	49,  // 91: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 92: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	5,   // 93: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	7,   // 94: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	16,  // 95: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	51,  // 96: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	54,  // 97: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	21,  // 98: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	25,  // 99: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	28,  // 100: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	56,  // 101: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	10,  // 102: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	59,  // 103: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	59,  // 104: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	60,  // 105: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	52,  // 106: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	63,  // 107: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	59,  // 108: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	86,  // 109: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	59,  // 110: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	60,  // 111: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	62,  // 112: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	59,  // 113: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	59,  // 114: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	60,  // 115: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	57,  // 116: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 117: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 118: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	119, // [119:119] is the sub-list for method output_type
-	119, // [119:119] is the sub-list for method input_type
-	119, // [119:119] is the sub-list for extension type_name
-	119, // [119:119] is the sub-list for extension extendee
-	0,   // [0:119] is the sub-list for field type_name
+	84,  // 51: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	59,  // 52: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	20,  // 53: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	59,  // 54: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	60,  // 55: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	22,  // 56: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	23,  // 57: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	59,  // 58: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	59,  // 59: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	60,  // 60: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	26,  // 61: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	75,  // 62: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	59,  // 63: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	59,  // 64: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	60,  // 65: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	18,  // 66: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	30,  // 67: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	85,  // 68: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	86,  // 69: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	85,  // 70: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	60,  // 71: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	59,  // 72: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	59,  // 73: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	60,  // 74: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	60,  // 75: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	60,  // 76: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	59,  // 77: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	47,  // 78: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	74,  // 79: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 80: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	4,   // 81: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	6,   // 82: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	11,  // 83: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	50,  // 84: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	53,  // 85: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	19,  // 86: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	24,  // 87: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	27,  // 88: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	55,  // 89: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	9,   // 90: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	59,  // 91: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	49,  // 92: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 93: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	5,   // 94: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	7,   // 95: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	16,  // 96: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	51,  // 97: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	54,  // 98: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	21,  // 99: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	25,  // 100: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	28,  // 101: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	56,  // 102: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	10,  // 103: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	59,  // 104: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	59,  // 105: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	60,  // 106: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	52,  // 107: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	63,  // 108: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	59,  // 109: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	87,  // 110: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	59,  // 111: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	60,  // 112: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	62,  // 113: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	59,  // 114: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	59,  // 115: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	60,  // 116: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	57,  // 117: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 118: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 119: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	120, // [120:120] is the sub-list for method output_type
+	120, // [120:120] is the sub-list for method input_type
+	120, // [120:120] is the sub-list for extension type_name
+	120, // [120:120] is the sub-list for extension extendee
+	0,   // [0:120] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5422,6 +5433,7 @@ func file_messages_catalog_proto_init() {
 	file_messages_license_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
+	file_messages_network_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_rows_proto_init()

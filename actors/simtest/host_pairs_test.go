@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/actors"
 	"tiercel/actors/runtime/sim"
-	"tiercel/cluster/model"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
@@ -46,7 +46,7 @@ func betweenHosts(a, b *host) string {
 }
 
 func TestPairs_AnIdleClusterNamesAOneWayCutUntilItHeals(t *testing.T) {
-	p := newPairProbe(t, 7)
+	p := newPairProbe(t, 6)
 	worker := p.others[slices.IndexFunc(p.others, func(h *host) bool { return !h.votes() })]
 	for _, pair := range [][2]*host{{p.others[0], p.others[1]}, {worker, p.host}, {p.host, worker}} {
 		p.world.Cut(pair[0].name, pair[1].name)
@@ -93,11 +93,23 @@ func TestPairs_ANodeThatIsDownOrReturnsIsInNoPair(t *testing.T) {
 
 func TestPairs_AFullLinkIsTheBottleneckOfAHealthyCluster(t *testing.T) {
 	p := newPairProbe(t, 3)
-	master, narrow := p.host, p.others[0]
-	narrow.node.SetBandwidth(100_000)
-	for i := range 60 {
-		p.host = p.story.hosts[i%3]
-		p.sendTier(fmt.Sprint("/models/", i), strings.Repeat("x", 40_000), model.TierCritical)
+	for _, h := range p.story.hosts {
+		h.tune = func(opt *actors.Options) { opt.MaxVolumeBytes, opt.CapacityBytes = 64<<20, 1<<30 }
+		h.turnOff(false)
+		h.turnOn()
+	}
+	p.world.Run(10 * time.Second)
+	master := p.story.master()
+	narrow := p.story.other(master)
+	narrow.node.SetBandwidth(1 << 20)
+	content := make([]byte, 512<<10)
+	for i := range 32 {
+		if p.host = p.story.hosts[i%3]; p.host == narrow {
+			p.host = master
+		}
+		p.send(gatewayPath, &messages.Put{Header: p.header(), Body: content, File: &messages.FileAttributes{
+			Tenant: clientTenant, Path: fmt.Sprint("/models/", i), SizeBytes: 512 << 10, Crc32C: crcOf(content),
+		}})
 	}
 	p.host = master
 	s, text := p.after(9 * time.Second)

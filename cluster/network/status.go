@@ -41,7 +41,8 @@ func pairsOf(findings []finding, kind messages.PeerProblem_Kind) (pairs []*messa
 			continue
 		}
 		hosts, nodes := [2]string{cmp.Or(f.from.Host, f.node), cmp.Or(f.to.Host, f.Peer)}, [2]string{f.node, f.Peer}
-		if kind != messages.PeerProblem_SATURATED && hosts[0] > hosts[1] {
+		descending := cmp.Or(cmp.Compare(hosts[0], hosts[1]), cmp.Compare(f.node, f.Peer)) > 0
+		if descending && kind != messages.PeerProblem_SATURATED {
 			slices.Reverse(hosts[:])
 			slices.Reverse(nodes[:])
 		}

@@ -48,6 +48,8 @@ type Worker struct {
 	Open int
 	// Planned is how many bytes the current plan adds to it; negative if the plan frees more.
 	Planned float64
+	// CutFrom has the workers with which it cannot exchange messages. It is set only for open volumes.
+	CutFrom []string
 }
 
 // Terms are the parts of a score, each 0..1, before they are weighted.
@@ -223,7 +225,7 @@ func rank(j Evaluation) int {
 
 // choose adds workers to members until there are req.Copies, starting with req.First. It prefers a new datacenter, then
 // a new rack, then a new host. Within that group it takes the best score, or a similar score with fewer open volumes.
-// It returns nothing if req.First cannot be chosen.
+// Avoiding a cut comes before all of these. It returns nothing if req.First cannot be chosen.
 func choose(req Request, members []string, judged []Evaluation, byNode map[string]*Worker, d *domains) []string {
 	for len(members) < req.Copies {
 		var best, next *Evaluation // judged has the highest scores first
@@ -235,7 +237,7 @@ func choose(req Request, members []string, judged []Evaluation, byNode map[strin
 				len(members) == 0 && req.First != "" && j.Node != req.First {
 				continue
 			}
-			switch l := d.diversityGain(w); {
+			switch l := connectionGain(w, members) + d.diversityGain(w); {
 			case best == nil || l > level:
 				best, next, level = j, j, l
 			case l == level && j.Open < next.Open && best.Score-j.Score <= SimilarScore:

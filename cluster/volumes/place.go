@@ -20,6 +20,7 @@ const (
 	CauseMoreDatacenters = "the copies of a new volume can be in more datacenters"
 	CauseMoreRacks       = "the copies of a new volume can be in more racks"
 	CauseSpare           = "its primary has another open volume, and other workers have taken over the rest"
+	CauseCut             = "the network between its primary and a follower is cut"
 	CauseSlowDisk        = "a new volume needs no slow disk, or has its primary on another"
 	CauseHigherScore     = "other workers have disks that suit the tier better, or much more free space"
 )
@@ -29,6 +30,8 @@ type place struct {
 	copies, dcs, racks int
 	// slow is how many of the workers have a slow disk; the primary counts twice.
 	slow int
+	// cut is how many followers the primary cannot reach.
+	cut int
 	// scores are the lasting scores of the workers that have reported their disks, the
 	// highest first.
 	scores []float64
@@ -44,6 +47,8 @@ func whyMove(old, best place, wanted int) string {
 		return CauseFewerCopies
 	case best.copies < old.copies:
 		return ""
+	case best.cut != old.cut:
+		return when(best.cut < old.cut, CauseCut)
 	case best.slow != old.slow:
 		return when(best.slow < old.slow, CauseSlowDisk)
 	case best.dcs != old.dcs:
@@ -84,6 +89,9 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 			continue
 		}
 		workers = append(workers, &w.Worker)
+		if slices.Contains(w.CutFrom, members[0]) {
+			at.cut++
+		}
 		if w.Slow != "" {
 			at.slow++
 			if i == 0 {

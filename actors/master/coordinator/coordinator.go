@@ -108,7 +108,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 	case *actor.Started:
 		c.onStarted(ctx)
 	case *messages.Begin:
-		c.onBegin(ctx, m)
+		c.onBegin(ctx, c.avoidCuts(m, ctx.Sender().GetAddress()))
 	case *messages.Commit:
 		c.onCommit(ctx, m)
 	case *messages.ProposeReply:

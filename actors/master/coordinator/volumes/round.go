@@ -174,7 +174,7 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 	workers := make([]rules.Worker, len(k.Nodes))
 	for i, node := range k.Nodes {
 		workers[i].Worker = placement.WorkerOf(node, k.Rows[i], scores.Workers[node], k.Cluster)
-		workers[i].Reports = r.reports[node]
+		workers[i].Reports, workers[i].CutFrom = r.reports[node], k.Cuts[node]
 	}
 	usable, actions, short := rules.Plan(rules.Input{
 		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
