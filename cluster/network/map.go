@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// freshFor is how long a report, or a sign of life, is valid. It is shorter than the confirmation of a cut, so a dead
-	// worker is known as such before its peers report it.
+	// freshFor is how long a report, or a sign of life, is valid. It is shorter than the confirmation of a cut, so a
+	// dead worker is known as such before its peers report it.
 	freshFor = 4 * RoundEvery
 	// steadyAfter is how long a worker must have been alive before lost probes count. Its peers reconnect meanwhile.
 	steadyAfter = 8 * RoundEvery
