@@ -44,8 +44,9 @@ type Gateway struct {
 	master   *messages.MasterReady // latest announcement; nil before the first
 	reason   string                // why this node cannot serve; empty: it can
 	session  uint64
-	opening  time.Time // when the pending OpenSession was sent
-	openID   uint64    // its proposal number
+	opening  time.Time     // when the pending OpenSession was sent
+	openID   uint64        // its proposal number, the same for all tries
+	openWait time.Duration // until the next try
 	window   window
 	nextID   uint64
 	ops      map[uint64]*op
@@ -227,12 +228,15 @@ func (g *Gateway) announce(reason string) {
 
 // openSession proposes a new session. The catalog uses the session to recognize retried commands.
 func (g *Gateway) openSession(ctx *runtime.Context) {
-	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < blockingStepTimeout.Get(ctx) {
+	if !g.opening.IsZero() && ctx.Now().Sub(g.opening) < g.openWait {
 		return
 	}
-	g.opening = ctx.Now()
-	g.nextID++
-	g.openID = g.nextID
+	if g.opening.IsZero() {
+		g.nextID++
+		g.openID, g.openWait = g.nextID, 0
+	}
+	// Each try opens a session, and the catalog keeps only a few, so the tries back off.
+	g.opening, g.openWait = ctx.Now(), max(blockingStepTimeout.Get(ctx), min(2*g.openWait, stepTimeout.Get(ctx)))
 	ctx.Request(g.onMasterNode(ctx, messages.CoordinatorPath), &messages.Commit{Header: &messages.Header{},
 		Commands: []*messages.Command{{
 			Proposal: g.openID, ProposedUnixMs: ctx.WallClock().UnixMilli(),
@@ -250,7 +254,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 		if err != nil {
 			ctx.Log().Error("the session of this gateway was refused", "error", err)
 		}
-		g.opening = ctx.Now() // retried after blockingStepTimeout
+		g.opening, g.openWait = ctx.Now(), blockingStepTimeout.Get(ctx)
 		return
 	}
 	g.session = o.Result.Id
@@ -265,7 +269,7 @@ func (g *Gateway) onSessionOpened(ctx *runtime.Context, o *messages.CommitOutcom
 // sessionLost opens a new session because the catalog no longer knows the current one. All writes proposed under the
 // old session fail with outcome_unknown.
 func (g *Gateway) sessionLost(ctx *runtime.Context) {
-	g.session = 0
+	g.session, g.opening = 0, time.Time{}
 	for _, o := range g.inOrder() {
 		if o.sequence != 0 {
 			g.fail(ctx, o, model.Errorf(model.CodeOutcomeUnknown, "commit",

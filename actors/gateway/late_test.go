@@ -138,6 +138,8 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 		r.send(&messages.Stat{Header: &messages.Header{Request: 1, BudgetMs: 30_000}, Tenant: "default", Path: "/a"})
 	}
 	stat()
+	r.world.Run(100 * time.Millisecond)
+	stat()
 	for range 100 {
 		if r.world.Run(200 * time.Millisecond); len(asked) == 2 {
 			break
@@ -149,8 +151,12 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 		r.world.Run(100 * time.Millisecond)
 	}
 	index(0, 5)
+	require.Len(t, looked, 1, "the late answer counts")
+	require.Len(t, looked[0].Items, 1, "but not for a read that arrived after the question")
+	looked = nil
+	index(1, 5)
 	assert.Empty(t, looked)
-	index(1, 9)
+	index(2, 9)
 	require.Len(t, looked, 1)
 	assert.EqualValues(t, 9, looked[0].MinApplied)
 

@@ -149,6 +149,10 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
 	g.reads.batch = b
 	b.trace(ctx)
+	g.requestReadIndex(ctx, b)
+}
+
+func (g *Gateway) requestReadIndex(ctx *runtime.Context, b *readBatch) {
 	ctx.Request(g.onMasterNode(ctx, messages.LogPath), &messages.ReadIndex{Header: &messages.Header{Request: b.id}})
 }
 
@@ -306,6 +310,12 @@ func (g *Gateway) answerRead(ctx *runtime.Context, r *read, a *messages.LookupAn
 
 // sweepReads retries unanswered reads and fails the expired ones.
 func (g *Gateway) sweepReads(ctx *runtime.Context, now time.Time) {
+	// The request keeps its number, so that a late read index still counts.
+	if b := g.reads.batch; b != nil && g.serving() && now.Sub(b.since) >= stepTimeout.Get(ctx) &&
+		!slices.ContainsFunc(b.items, func(r *read) bool { return now.After(r.deadline) }) {
+		b.since = now
+		g.requestReadIndex(ctx, b)
+	}
 	g.requeueIf(func(b *readBatch) bool { return now.Sub(b.since) >= stepTimeout.Get(ctx) })
 	kept := g.reads.waiting[:0:0]
 	for _, r := range g.reads.waiting {

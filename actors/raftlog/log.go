@@ -235,6 +235,7 @@ func (l *Log) onTick(ctx *runtime.Context) {
 	ctx.Meters().CommitIndex.Set(float64(l.committed))
 	ctx.Meters().AppliedIndex.Set(float64(l.applied))
 	l.sendHello(ctx)
+	l.keepContact(ctx)
 	l.watchSilence(ctx)
 	l.watchCatalog(ctx)
 	l.watchSnapshots(ctx)

@@ -60,8 +60,8 @@ func (l *Log) send(ctx *runtime.Context, out []*raftpb.Message) {
 		if _, known := l.peers.nodes[to]; !known || to == l.cfg.RaftID {
 			continue // its node is not known yet; Raft repeats the message
 		}
-		if m.GetType() == raftpb.MessageType_MsgVoteResp && !m.GetReject() {
-			l.silence.votedAt = ctx.Now()
+		if t := m.GetType(); t == raftpb.MessageType_MsgVote || t == raftpb.MessageType_MsgVoteResp && !m.GetReject() {
+			l.silence.voted(m.GetTerm(), ctx.Now())
 		}
 		if l.withheld(ctx, m) {
 			continue

@@ -1,6 +1,8 @@
 package raftlog
 
 import (
+	"time"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -17,6 +19,9 @@ type pendingReady struct {
 	raft.Ready
 	entries []wal.Entry
 	sent    bool // its messages are out
+	newTerm bool // the term in Log.state is not durable yet
+	// When its append began, and when keepContact last sent messages.
+	since, contactAt time.Time
 }
 
 // persisted is the outcome of an append to the write-ahead log.
@@ -34,6 +39,7 @@ func (l *Log) advanceAll(ctx *runtime.Context) {
 		l.updateLeader(ctx, rd.SoftState)
 		l.finishReads(ctx, rd.ReadStates)
 		if rd.HardState != nil {
+			l.ready.newTerm = rd.GetTerm() != l.state.GetTerm()
 			l.state = rd.HardState // durable with the next append, at the latest
 		}
 		// Committed entries that are already on disk need not wait for the next fsync, up to the first change of
@@ -99,7 +105,7 @@ func (l *Log) persist(ctx *runtime.Context) {
 	identity, update := l.cfg.Identity, l.cfg.UpdateNode
 	mark, raftID, alone := l.cfg.MarkLog, l.cfg.RaftID, l.alone()
 	fs, newest := ctx.Runtime().FS(), l.storage.newest.GetIndex()
-	l.diskBusy = true
+	l.diskBusy, l.ready.since, l.ready.contactAt = true, ctx.Now(), ctx.Now()
 	clock, meters := ctx.Runtime(), ctx.Meters()
 	ctx.Offload(func() any {
 		if received.GetIndex() > w.Last() || received.GetIndex() > 0 && !holds(w, received) {

@@ -22,7 +22,9 @@ import (
 type silence struct {
 	leaderAt   time.Time // when the leader was heard last
 	campaignAt time.Time // zero: no campaign is due
-	votedAt    time.Time // when this node last voted for another
+	votedAt    time.Time // when this node last voted, for itself or another
+	votedIn    uint64    // the term of that vote
+	votes      int       // terms in which it has voted since it last heard a leader
 	lost       uint64    // Raft id of the leader that fell silent
 	ranks      map[uint64]uint32
 	epoch      uint64 // term of the master that sent the ranks
@@ -37,7 +39,17 @@ const silentIntervals = 3
 // againTicks is the time between two campaigns of one node, in addition to the delay of its rank.
 const againTicks = 6
 
-func (s *silence) leaderSeen(now time.Time) { s.leaderAt, s.campaignAt = now, time.Time{} }
+// maxDoublings limits the back-off after a vote. Raft's own timeout ends a longer wait anyway.
+const maxDoublings = 4
+
+func (s *silence) leaderSeen(now time.Time) { s.leaderAt, s.campaignAt, s.votes = now, time.Time{}, 0 }
+
+func (s *silence) voted(term uint64, now time.Time) {
+	if term != s.votedIn {
+		s.votes++
+	}
+	s.votedAt, s.votedIn = now, term
+}
 
 // onCandidateRanks stores the order in which voters campaign.
 func (l *Log) onCandidateRanks(m *messages.CandidateRanks) {
@@ -110,9 +122,10 @@ func (l *Log) watchSilence(ctx *runtime.Context) {
 		}
 		s.campaignAt = now.Add(election.CampaignDelay(l.rank(), l.cfg.Tick))
 	}
-	// A campaign right after a vote could depose the candidate that this node has just elected.
+	// A campaign right after a vote could depose the candidate that this node has just elected. Votes need a
+	// round trip and a sync, so the wait doubles with each election that has failed.
 	again := againTicks*l.cfg.Tick + election.CampaignDelay(l.rank(), l.cfg.Tick)
-	if now.Before(s.campaignAt) || now.Sub(s.votedAt) < again {
+	if now.Before(s.campaignAt) || now.Sub(s.votedAt) < again<<min(max(s.votes-1, 0), maxDoublings) {
 		return
 	}
 	// Campaign again after a while until there is a leader: others may have forgotten the old one later than this node.

@@ -8,7 +8,7 @@ import (
 	"tiercel/messages"
 )
 
-// succession remembers how this node came to lead, for the cluster's events. No decision depends on it.
+// succession remembers how this node came to lead and whether its predecessor fell silent.
 type succession struct {
 	leaderSeenAt time.Time // the last sign of a working leader, this node included; zero: none since the start
 	offered      uint64    // the term for which a leader has handed over to this node

@@ -43,6 +43,9 @@ type Runtime interface {
 	WallClock() time.Time
 	// FS is the node's data directory; all paths are relative to it.
 	FS() vfs.FS
+	// DiskProgress says when the disk under FS last completed work, by the clock of Now. It never blocks. An actor
+	// polls it while an operation is pending.
+	DiskProgress() vfs.Progress
 	Log() *slog.Logger
 	// SpawnRoot starts a supervised top-level actor. When its restarts are
 	// exhausted the node halts.

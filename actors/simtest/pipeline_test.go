@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/actors/runtime/sim"
 	"tiercel/messages"
 )
 
@@ -66,9 +65,13 @@ func TestStory_ASlowPeerDelaysOnlyItsOwnPipeline(t *testing.T) {
 	s.world.Run(25 * heartbeatInterval) // the best candidate has become master
 	p.host = s.master()
 	slow := s.hosts[p.host.number%3]
-	for _, h := range s.hosts {
-		s.world.SetDelay(h.name, slow.name, sim.Span{Min: delay, Max: delay})
-	}
+	// It is slow only as a follower. On a slow link, the followers of its own volumes would lag, too.
+	slow.node.DelayMessages(func(message string) time.Duration {
+		if message == "tiercel.v1.ReplicateRecordsReply" {
+			return delay
+		}
+		return 0
+	})
 	lagMs := map[string]int64{}
 	for n := range 60 {
 		p.sendPut(fmt.Sprint("/models/", n), fmt.Sprint("value ", n))
@@ -82,7 +85,7 @@ func TestStory_ASlowPeerDelaysOnlyItsOwnPipeline(t *testing.T) {
 	third := s.hosts[slow.number%3]
 	assert.Less(t, lagMs[string(p.host.name)], delay.Milliseconds()/2)
 	assert.Less(t, lagMs[string(third.name)], delay.Milliseconds()/2)
-	s.heal()
+	slow.node.DelayMessages(nil)
 	s.world.Run(5 * time.Second)
 	for n := range 60 {
 		assert.Equal(t, fmt.Sprint("value ", n), p.value(fmt.Sprint("/models/", n)))

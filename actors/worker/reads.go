@@ -21,8 +21,9 @@ type readDone struct {
 }
 
 // read runs work outside the mailbox and sends its result to the sender. It records the start time to detect hangs.
-func (w *Worker) read(ctx *runtime.Context, work func() proto.Message) {
-	number, to := w.reads.begin(ctx.Now()), ctx.Sender()
+func (w *Worker) read(ctx *runtime.Context, h *messages.Header, work func() proto.Message) {
+	number, to := w.reads.begin(ctx.Now(), ctx.Sender(), h.GetRequest()), ctx.Sender()
+	w.watchDisk(ctx)
 	ctx.Offload(func() any { return &readDone{number: number, to: to, reply: work()} })
 }
 
@@ -41,7 +42,8 @@ const readPause = time.Second
 func (w *Worker) readsHang(ctx *runtime.Context) error {
 	now := ctx.Now()
 	switch {
-	case now.Sub(w.reads.oldest(now)) <= workWaits*w.cfg.AppendTimeout, now.Sub(w.readEnded) < readPause:
+	case now.Sub(w.readEnded) < readPause,
+		ctx.Runtime().DiskProgress().ReadStall(w.reads.oldest(now), now) <= workWaits*w.cfg.AppendTimeout:
 		return nil
 	case now.Sub(w.readTried) >= readPause:
 		w.readTried = now
@@ -59,7 +61,7 @@ func (w *Worker) onReadExtent(ctx *runtime.Context, m *messages.ReadExtent) {
 		})
 		return
 	}
-	w.read(ctx, func() proto.Message {
+	w.read(ctx, m.Header, func() proto.Message {
 		e := m.Extent
 		var body []byte
 		var err error
@@ -90,7 +92,7 @@ func (w *Worker) onReadVolume(ctx *runtime.Context, m *messages.ReadVolume) {
 		})
 		return
 	}
-	w.read(ctx, func() proto.Message {
+	w.read(ctx, m.Header, func() proto.Message {
 		r := &messages.ReadVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Offset: m.Offset}
 		err := checkSource(volumes, m)
 		if err == nil {

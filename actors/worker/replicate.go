@@ -100,7 +100,10 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 	case v.pipelineSilent(ctx):
 		v.fail(ctx, "a replication pipeline did not respond", "")
 	case v.busy || v.lagBytes() > 0:
-		v.reportProgress(ctx)
+		// A lone volume tolerates a long stall, but its writers should try another disk meanwhile.
+		if !v.lone || v.diskStall(ctx) < v.ackTimeout/3 {
+			v.reportProgress(ctx)
+		}
 		v.checkSoon(ctx)
 	}
 }
@@ -133,7 +136,12 @@ func (v *Volume) reportProgress(ctx *runtime.Context) {
 }
 
 func (v *Volume) diskOverdue(ctx *runtime.Context) bool {
-	return v.busy && ctx.Now().Sub(v.busySince) > v.diskTimeout()
+	return v.busy && v.diskStall(ctx) > v.diskTimeout()
+}
+
+// diskStall returns for how long the running write or sync has seen no progress of the disk.
+func (v *Volume) diskStall(ctx *runtime.Context) time.Duration {
+	return ctx.Runtime().DiskProgress().WriteStall(v.busySince, ctx.Now())
 }
 
 func (v *Volume) diskTimeout() time.Duration {

@@ -19,7 +19,7 @@ var errPageFull = errors.New("the page is full")
 // onScanVolume replies with one page of the records in a range of a copy.
 func (w *Worker) onScanVolume(ctx *runtime.Context, m *messages.ScanVolume) {
 	volumes, records := w.cfg.Volumes, scanPageRecords.Get(ctx)
-	w.read(ctx, func() proto.Message {
+	w.read(ctx, m.Header, func() proto.Message {
 		r := &messages.ScanVolumeReply{Header: messages.ReplyHeader(m.Header), Volume: m.Volume, Below: m.Below}
 		if err := scan(volumes, m, r, records); !errors.Is(err, errPageFull) {
 			r.Error = messages.FromError(err)

@@ -67,6 +67,7 @@ type Worker struct {
 	syncMicros           uint64  // of the newest regular report
 	atWork               waiting // pending disk operations
 	reads                waiting // pending reads for other actors
+	fences               waiting // pending FenceVolume orders
 	readEnded, readTried time.Time
 	diskTimerSet         bool // a diskDue timer is set
 }
@@ -103,6 +104,7 @@ type volumeOpened struct {
 }
 
 type volumeFenced struct {
+	number    uint64 // in Worker.fences
 	to        *actor.PID
 	req       *messages.FenceVolume
 	watermark uint64
@@ -236,11 +238,12 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 		o.writable = false
 		ctx.Send(o.pid, m)
 	}
-	volumes := w.cfg.Volumes
+	volumes, number := w.cfg.Volumes, w.fences.begin(ctx.Now(), to, m.Header.GetRequest())
+	w.watchDisk(ctx)
 	ctx.Offload(func() any { // the digest of a large volume may take long on a healthy disk
 		id := model.VolumeID(m.Volume)
 		watermark, err := volumes.Fence(id)
-		f := &volumeFenced{to: to, req: m, watermark: watermark, err: err}
+		f := &volumeFenced{number: number, to: to, req: m, watermark: watermark, err: err}
 		// A copy that is still being received has no digest yet.
 		if state, _ := volumes.State(id); err == nil && !state.Partial {
 			f.digest, f.err = volumes.Seal(id, watermark)
@@ -250,6 +253,7 @@ func (w *Worker) fenceVolume(ctx *runtime.Context, to *actor.PID, m *messages.Fe
 }
 
 func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
+	w.fences.end(m.number)
 	if o := w.open[m.req.Volume]; o != nil && o.generation == m.req.Generation {
 		w.closeVolume(ctx, m.req.Volume)
 	}

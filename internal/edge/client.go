@@ -12,6 +12,7 @@ import (
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 	"tiercel/store/volume"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	BodyCredit  int64                         // maximum bytes of bodies held in memory
 	StepTimeout time.Duration                 // of one step: a part, a commit, a lookup
 	Ready       func() (ok bool, reason string)
+	// DiskProgress says when the disk under Volumes last completed work. It may be nil.
+	DiskProgress func() vfs.Progress
 	// Outside reports whether the node belongs to no cluster yet. It may be nil.
 	Outside func() bool
 	// StatDirectly answers a lookup without the gateway, or returns nil. It may be nil.

@@ -7,10 +7,11 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
+	"tiercel/store/vfs"
 )
 
 const (
-	// localTimeout is how long a read of this node's disk may take if other members have the content, too.
+	// localTimeout is how long a read of this node's disk may see no progress if other members have the content, too.
 	localTimeout = time.Second
 	// localPause is how long after its last answer a disk counts as working, and how often a hanging one is tried
 	// again.
@@ -42,15 +43,15 @@ func (l *localReads) end(slot int, now time.Time) {
 	l.ended.Store(now.UnixNano())
 }
 
-// hangs reports whether a read has waited for too long and no other read was answered lately. Once in each localPause
+// hangs reports whether a read has stalled for too long and no other read was answered lately. Once in each localPause
 // it returns false, so that one read tries the disk.
-func (l *localReads) hangs(now time.Time) bool {
+func (l *localReads) hangs(now time.Time, disk vfs.Progress) bool {
 	at := now.UnixNano()
 	if at-l.ended.Load() < int64(localPause) {
 		return false
 	}
 	for i := range l.slots {
-		if began := l.slots[i].Load(); began != 0 && at-began > int64(localTimeout) {
+		if began := l.slots[i].Load(); began != 0 && disk.ReadStall(time.Unix(0, began), now) > localTimeout {
 			tried := l.tried.Load()
 			return at-tried < int64(localPause) || !l.tried.CompareAndSwap(tried, at)
 		}
@@ -61,7 +62,7 @@ func (l *localReads) hangs(now time.Time) bool {
 // pieces holds buffers for reads that may have to be abandoned.
 var pieces = sync.Pool{New: func() any { return new([]byte) }}
 
-// readHere reads from this node's copy. If other members have the content, too, it gives up after localTimeout. The
+// readHere reads from this node's copy. If other members have the content, too, it gives up on a stalled disk. The
 // abandoned read then continues in a separate buffer.
 func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, others bool) ([]byte, error) {
 	read := func(dst []byte) ([]byte, error) {
@@ -73,14 +74,15 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 	silent := func() error {
 		return model.Errorf(model.CodeUnavailable, "read", "the disk of %s does not answer", c.cfg.Node)
 	}
-	if c.local.hangs(time.Now()) {
+	began := time.Now()
+	if c.local.hangs(began, c.diskProgress()) {
 		return dst, silent()
 	}
 	type result struct {
 		piece *[]byte
 		err   error
 	}
-	slot, done := c.local.begin(time.Now()), make(chan result)
+	slot, done := c.local.begin(began), make(chan result)
 	givenUp := make(chan struct{})
 	go func() {
 		r := result{piece: pieces.Get().(*[]byte)}
@@ -92,18 +94,29 @@ func (c *Client) readHere(e *messages.Extent, from, to uint64, dst []byte, other
 			pieces.Put(r.piece)
 		}
 	}()
-	timer := time.NewTimer(localTimeout)
-	defer timer.Stop()
-	select {
-	case r := <-done:
-		out := dst
-		if r.err == nil {
-			out = append(dst, *r.piece...)
+	poll := time.NewTicker(localTimeout / 10)
+	defer poll.Stop()
+	for {
+		select {
+		case r := <-done:
+			out := dst
+			if r.err == nil {
+				out = append(dst, *r.piece...)
+			}
+			pieces.Put(r.piece)
+			return out, r.err
+		case now := <-poll.C:
+			if c.diskProgress().ReadStall(began, now) >= localTimeout {
+				close(givenUp)
+				return dst, silent()
+			}
 		}
-		pieces.Put(r.piece)
-		return out, r.err
-	case <-timer.C:
-		close(givenUp)
-		return dst, silent()
 	}
+}
+
+func (c *Client) diskProgress() vfs.Progress {
+	if c.cfg.DiskProgress == nil {
+		return vfs.Progress{}
+	}
+	return c.cfg.DiskProgress()
 }

@@ -5,29 +5,33 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"tiercel/store/vfs"
 )
 
 func TestLocalReads_OneThatHangsSendsTheNextElsewhere(t *testing.T) {
 	var l localReads
 	now := time.Now()
+	hangs := func(at time.Time) bool { return l.hangs(at, vfs.Progress{}) }
 	after := func(d time.Duration) time.Time { return now.Add(d) }
-	assert.False(t, l.hangs(now), "nothing was read yet")
+	assert.False(t, hangs(now), "nothing was read yet")
 	stuck := l.begin(now)
-	assert.False(t, l.hangs(after(localTimeout)), "it may still come")
+	assert.False(t, hangs(after(localTimeout)), "it may still come")
 
 	late := after(localTimeout + 2*localPause)
-	assert.False(t, l.hangs(late), "one is tried")
+	assert.False(t, hangs(late), "one is tried")
 	l.begin(late)
-	assert.True(t, l.hangs(late.Add(time.Millisecond)), "and the others are not")
-	assert.True(t, l.hangs(late.Add(localPause/2)))
-	assert.False(t, l.hangs(late.Add(localPause)), "now and then one is tried again")
+	assert.True(t, hangs(late.Add(time.Millisecond)), "and the others are not")
+	assert.True(t, hangs(late.Add(localPause/2)))
+	assert.False(t, l.hangs(late.Add(localPause/2), vfs.Progress{Wrote: late}), "the disk is busy with writes")
+	assert.False(t, hangs(late.Add(localPause)), "now and then one is tried again")
 
 	other := l.begin(late)
 	l.end(other, late.Add(localPause))
-	assert.False(t, l.hangs(late.Add(localPause+time.Millisecond)), "one was answered: it is not the whole disk")
+	assert.False(t, hangs(late.Add(localPause+time.Millisecond)), "one was answered: it is not the whole disk")
 
 	l.end(stuck, late.Add(10*time.Second))
-	assert.False(t, l.hangs(late.Add(10*time.Second)))
+	assert.False(t, hangs(late.Add(10*time.Second)))
 }
 
 func TestLocalReads_MoreThanThereAreSlotsAreNotNoted(t *testing.T) {

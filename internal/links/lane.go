@@ -245,6 +245,7 @@ func (l *lane) carry(
 	if pieces, err = l.to.store(ctx, pieces); err != nil {
 		return nil, err
 	}
+	l.carriedAt.Store(new(l.cfg.Env.Now()))
 	l.adapt(paid, l.cfg.Env.Now().Sub(began))
 	return pieces, nil
 }

@@ -17,7 +17,7 @@ import (
 const (
 	// heartbeatEvery is how often the driver reads both ends and brings their terms in line.
 	heartbeatEvery = 500 * time.Millisecond
-	// heartbeatTimeout ends a session whose other end is silent, with all its transfers.
+	// heartbeatTimeout ends a session whose other end is silent, with all its transfers, unless content still arrives.
 	heartbeatTimeout = 15 * time.Second
 	// pollEvery is how often an idle lane looks for work.
 	pollEvery = 100 * time.Millisecond
@@ -29,11 +29,12 @@ var errChanged = errors.New("the link has changed")
 // session drives a link until something fails. The next session continues from what the catalogs say.
 type session struct {
 	*Service
-	ends    [2]*end           // this cluster and the other one
-	row     *messages.LinkRow // when the session began
-	walk    atomic.Pointer[messages.LinkWalk]
-	stride  atomic.Uint64 // bytes per call, adapted to recent throughput
-	sending sync.Map      // paths whose parts are being sent
+	ends      [2]*end           // this cluster and the other one
+	row       *messages.LinkRow // when the session began
+	walk      atomic.Pointer[messages.LinkWalk]
+	stride    atomic.Uint64             // bytes per call, adapted to recent throughput
+	carriedAt atomic.Pointer[time.Time] // when content last arrived
+	sending   sync.Map                  // paths whose parts are being sent
 
 	mu     sync.Mutex
 	bucket pace.Bucket // of both directions together
@@ -66,9 +67,19 @@ func (s *session) run(ctx context.Context) error {
 
 func (s *session) heartbeats(ctx context.Context) (err error) {
 	for err == nil && s.cfg.Env.Sleep(ctx, heartbeatEvery) {
+		began := s.cfg.Env.Now()
 		err = s.heartbeat(ctx)
+		if !errors.Is(err, errChanged) && s.lineIsFull(began, s.cfg.Env.Now()) {
+			err = nil
+		}
 	}
 	return err
+}
+
+// lineIsFull reports whether a heartbeat has timed out although content arrived in the second half of its time.
+func (s *session) lineIsFull(began, now time.Time) bool {
+	at := s.carriedAt.Load()
+	return now.Sub(began) >= heartbeatTimeout && at != nil && now.Sub(*at) < heartbeatTimeout/2
 }
 
 // heartbeat gives both clusters the newer terms and a report of the other one. It also ends a switch.

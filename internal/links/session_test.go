@@ -23,3 +23,14 @@ func TestAdapt_KeepsAPieceToAFewSecondsOfTheLine(t *testing.T) {
 		assert.Equal(t, line.stride, s.stride.Load())
 	}
 }
+
+func TestLineIsFull_OnlyIfAHeartbeatTimesOutWhileContentArrives(t *testing.T) {
+	s, began := &session{}, time.Unix(1000, 0)
+	timedOut := began.Add(heartbeatTimeout)
+	assert.False(t, s.lineIsFull(began, timedOut), "an idle link")
+	s.carriedAt.Store(new(began.Add(time.Second)))
+	assert.False(t, s.lineIsFull(began, began.Add(2*time.Second)), "another error")
+	assert.False(t, s.lineIsFull(began, timedOut), "a cut")
+	s.carriedAt.Store(new(timedOut.Add(-slowPiece)))
+	assert.True(t, s.lineIsFull(began, timedOut))
+}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -24,7 +25,10 @@ const (
 )
 
 // DirFS is the real file system below one root directory.
-type DirFS struct{ root string }
+type DirFS struct {
+	root  string
+	meter progressMeter
+}
 
 // NewDirFS returns the file system below root, and creates root if it is missing. Errors are model.Error and name the
 // cause.
@@ -50,6 +54,7 @@ func NewDirFS(root string) (*DirFS, error) {
 		return nil, model.Errorf(model.CodeInvalidArgument, op,
 			"%s is not a directory; choose another with --data-dir", abs)
 	}
+	d.meter.device = deviceUnder(abs)
 	return d, nil
 }
 
@@ -82,7 +87,7 @@ func (d *DirFS) open(op, name string, flag int) (File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return dirFile{f, opened}, nil
+	return dirFile{f, opened, &d.meter}, nil
 }
 
 // Create implements FS.
@@ -171,7 +176,10 @@ func (d *DirFS) Stat(name string) (FileInfo, error) {
 }
 
 // SyncDir implements FS.
-func (d *DirFS) SyncDir(dir string) error { return d.at("syncdir", dir, syncDirectory) }
+func (d *DirFS) SyncDir(dir string) error {
+	defer d.meter.completed(&d.meter.progress.Wrote, time.Now())
+	return d.at("syncdir", dir, syncDirectory)
+}
 
 func syncDirectory(p string) error {
 	f, err := os.Open(p)
@@ -258,6 +266,18 @@ func uninterrupted(call func() error) error {
 type dirFile struct {
 	*os.File
 	opened fs.FileInfo // used only to identify the file
+	meter  *progressMeter
+}
+
+// ReadAt implements File.
+func (f dirFile) ReadAt(p []byte, offset int64) (int, error) {
+	defer f.meter.completed(&f.meter.progress.Read, time.Now())
+	return f.File.ReadAt(p, offset)
+}
+
+func (f dirFile) writePiece(p []byte, offset int64) (int, error) {
+	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
+	return f.File.WriteAt(p, offset)
 }
 
 // WritebackFrom is the size from which a write starts writeback immediately, in pieces of writebackBytes.
@@ -269,13 +289,13 @@ const writebackBytes = 1 << 20
 // Sync has less to do, and delays the syncs of other files less.
 func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
 	if len(p) < WritebackFrom {
-		return f.File.WriteAt(p, offset)
+		return f.writePiece(p, offset)
 	}
 	conn, err := f.SyscallConn()
 	for err == nil && written < len(p) {
 		var n int
 		at := offset + int64(written)
-		n, err = f.File.WriteAt(p[written:min(len(p), written+writebackBytes)], at)
+		n, err = f.writePiece(p[written:min(len(p), written+writebackBytes)], at)
 		if written += n; err == nil {
 			err = conn.Control(func(fd uintptr) { startWriteback(int(fd), at, int64(n)) })
 		}
@@ -285,6 +305,7 @@ func (f dirFile) WriteAt(p []byte, offset int64) (written int, err error) {
 
 // Sync implements File with fdatasync, which flushes contents and size.
 func (f dirFile) Sync() error {
+	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
 	conn, err := f.SyscallConn()
 	if err != nil {
 		return err

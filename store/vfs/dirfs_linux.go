@@ -1,6 +1,11 @@
 package vfs
 
-import "golang.org/x/sys/unix"
+import (
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
 
 func fdatasync(fd int) error { return unix.Fdatasync(fd) }
 
@@ -9,5 +14,25 @@ func fdatasync(fd int) error { return unix.Fdatasync(fd) }
 func startWriteback(fd int, offset, bytes int64) {
 	if bytes -= (offset + bytes) % int64(unix.Getpagesize()); bytes > 0 {
 		_ = unix.SyncFileRange(fd, offset, bytes, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}
+
+// deviceUnder returns a reader of the counters of a directory's block device (Documentation/block/stat.rst in the
+// kernel's source), or nil if it has none. A counter that cannot be read is 0.
+func deviceUnder(dir string) func() deviceCounters {
+	var st unix.Stat_t
+	if err := unix.Stat(dir, &st); err != nil || unix.Major(st.Dev) == 0 {
+		return nil
+	}
+	sys := fmt.Sprintf("/sys/dev/block/%d:%d/", unix.Major(st.Dev), unix.Minor(st.Dev))
+	scan := func(name string, fields ...any) {
+		text, _ := os.ReadFile(sys + name)
+		_, _ = fmt.Sscan(string(text), fields...)
+	}
+	return func() (c deviceCounters) {
+		other := new(uint64)
+		scan("stat", other, other, &c.sectorsRead, other, other, other, &c.sectorsWritten)
+		scan("inflight", other, &c.writesInFlight)
+		return c
 	}
 }

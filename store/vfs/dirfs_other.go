@@ -9,3 +9,6 @@ func fdatasync(fd int) error { return unix.Fsync(fd) }
 
 // startWriteback does nothing: only Linux has a call for it.
 func startWriteback(int, int64, int64) {}
+
+// deviceUnder returns nil: only the counters of Linux are supported.
+func deviceUnder(string) func() deviceCounters { return nil }

@@ -32,6 +32,8 @@ type MemFS struct {
 	used     int64
 	capacity int64 // 0: unlimited
 
+	transferred int64 // bytes read and written
+
 	crashed   bool
 	mutations int64 // mutating operations so far
 	crashIn   int   // the crashIn-th mutating operation from now crashes; 0: none

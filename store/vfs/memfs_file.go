@@ -113,6 +113,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (n int, err error) {
 		}
 		if off < int64(len(f.inode.data)) {
 			n = copy(p, f.inode.data[off:])
+			f.fs.transferred += int64(n)
 		}
 		if n < len(p) {
 			return io.EOF
@@ -141,6 +142,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (n int, err error) {
 			}
 		}
 		n = f.inode.write(p[:end-off], off)
+		f.fs.transferred += int64(n)
 		f.account()
 		return full
 	})

@@ -51,3 +51,10 @@ func (l *memLock) Close() error {
 	})
 	return nil
 }
+
+// Transferred returns the bytes that were read and written so far.
+func (m *MemFS) Transferred() int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.transferred
+}

@@ -68,6 +68,9 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 			},
 		}}
 	case c.Cluster.Term != c.cfg.Term || c.Cluster.Master != node:
+		if c.cfg.Election.GetCause() == messages.Election_SILENCE && c.Cluster.Master != node {
+			c.volumes.Doubt(ctx, c.Cluster.Master)
+		}
 		c.Propose(ctx, &messages.Command{Kind: &messages.Command_RegisterWorker{
 			RegisterWorker: &messages.RegisterWorker{Node: node, Worker: c.cfg.Worker},
 		}}, func(*runtime.Context, *messages.CommitOutcome) {})

@@ -113,6 +113,14 @@ func (n *Node) WallClock() time.Time { return time.Now().Round(0) }
 // FS implements runtime.Runtime.
 func (n *Node) FS() vfs.FS { return n.config.FS }
 
+// DiskProgress implements runtime.Runtime. Only a real disk reports progress.
+func (n *Node) DiskProgress() vfs.Progress {
+	if disk, ok := n.config.FS.(*vfs.DirFS); ok {
+		return disk.Progress()
+	}
+	return vfs.Progress{}
+}
+
 // Log implements runtime.Runtime.
 func (n *Node) Log() *slog.Logger { return n.log }
 

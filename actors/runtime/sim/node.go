@@ -31,6 +31,7 @@ type Node struct {
 	parked      []*event // due while paused, in order
 
 	diskHangsUntil time.Duration
+	diskBandwidth  int64 // bytes per second; 0: unlimited
 	diskSlowUntil  time.Duration
 	diskDelay      time.Duration // of each operation until then
 

@@ -32,6 +32,8 @@ type process struct {
 	incarnations map[model.NodeID]uint64  // highest incarnation
 	watches      map[string][]watch       // by address
 	stalledUntil map[string]time.Duration // by path
+
+	diskBusyUntil time.Duration // world time at which the newest disk operation ends
 }
 
 var _ runtime.Host = (*process)(nil)
@@ -145,9 +147,11 @@ func (p *process) StartTimer(d time.Duration, fire func()) (cancel func()) {
 // arrives. A crash can thus happen before it, after it, or (with Node.CrashAfter) during it.
 func (p *process) Offload(work func() any, done func(any, *runtime.WorkPanic)) {
 	p.push(p.world.draw(p.world.options.Disk)+p.node.diskWaits(), func() {
+		before := p.fs.Transferred()
 		result, failure := runtime.RunWork(work)
 		p.world.record(p, "", "offload", "", nil)
-		p.push(p.world.draw(p.world.options.Disk), func() { done(result, failure) })
+		queued := p.queueAtDisk(p.fs.Transferred() - before)
+		p.push(p.world.draw(p.world.options.Disk)+queued, func() { done(result, failure) })
 	})
 }
 

@@ -3,6 +3,8 @@ package volumes
 import (
 	"time"
 
+	"github.com/asynkron/protoactor-go/actor"
+
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	rules "tiercel/cluster/volumes"
@@ -46,7 +48,10 @@ type Keeper struct {
 	number uint64          // of the newest round
 	again  bool            // another round is wanted after this one
 	fresh  map[uint64]bool // volumes that may have no file yet on their members
-	silent map[string]bool // workers that did not answer; rounds do not wait for them
+
+	contacts map[string]*contact // by worker
+	askedAt  [16]time.Time       // when the newest rounds requested their reports, by number modulo the length
+
 	// Actions in progress. A reply is lost if an actor restarts, so each action expires after actionTimeout.
 	creating map[model.Tier]map[uint64]*creation
 	steps    map[uint64]*step
@@ -61,7 +66,7 @@ type Keeper struct {
 // New makes the keeper of one master. It shares the view of the workers with its host.
 func New(cfg Config, view *workers.View, host Host) *Keeper {
 	return &Keeper{
-		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), silent: make(map[string]bool),
+		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), contacts: make(map[string]*contact),
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
 		finished: make(map[uint64]ended),
 	}
@@ -74,6 +79,12 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 		k.onReport(ctx, m)
 	case *messages.ScoreWorkersReply:
 		k.finishRound(ctx, m)
+	case *messages.Progress:
+		k.onProgress(ctx, m)
+	case lingerDue:
+		k.onLingerDue(ctx, m)
+	case *actor.Terminated:
+		k.onTerminated(ctx, m)
 	case roundDue:
 		k.onRoundDue(ctx, m)
 	case *messages.OpenVolumeReply:
@@ -102,6 +113,6 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 }
 
 // header carries the epoch with every order to a worker.
-func (k *Keeper) header() *messages.Header {
-	return &messages.Header{EpochGeneration: k.Cluster.GetGeneration(), EpochTerm: k.cfg.Term}
+func (k *Keeper) header(request uint64) *messages.Header {
+	return &messages.Header{Request: request, EpochGeneration: k.Cluster.GetGeneration(), EpochTerm: k.cfg.Term}
 }

@@ -17,10 +17,9 @@ import (
 // round is one round of the work: the open volumes of the catalog, and the reports of the workers.
 type round struct {
 	number   uint64
-	since    time.Time
+	since    time.Time // of its newest progress
 	status   *messages.ClusterStatusReply
 	rows     []*messages.VolumeRow
-	most     bool                                         // most workers have answered
 	expected map[string]bool                              // workers whose answer is waited for
 	reports  map[string]map[uint64]*messages.VolumeReport // by worker and volume
 	// workers that were not asked: they have no open volume, and have reported their disk lately
@@ -44,6 +43,7 @@ type roundDue struct{ number uint64 }
 // suspect reports a failed worker to the placement actor. by is the worker that complained; empty: this master.
 func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 	if i, found := slices.BinarySearch(k.Nodes, node); found && k.Rows[i].State != messages.WorkerState_LEFT {
+		k.Doubt(ctx, node)
 		ctx.Send(ctx.Runtime().Local(messages.PlacementPath),
 			&messages.SuspectWorker{Node: node, Address: k.Rows[i].Address, By: by, Reason: reason})
 	}
@@ -51,7 +51,7 @@ func (k *Keeper) suspect(ctx *runtime.Context, node, by, reason string) {
 
 // Reconcile starts a round. If one is in progress, another follows it.
 func (k *Keeper) Reconcile(ctx *runtime.Context) {
-	if k.round != nil && k.underWay(ctx, k.round.since) {
+	if k.round != nil && (len(k.round.expected) > 0 || k.underWay(ctx, k.round.since)) {
 		k.again = true
 		return
 	}
@@ -71,8 +71,7 @@ func (k *Keeper) underWay(ctx *runtime.Context, since time.Time) bool {
 func (k *Keeper) requestReports(ctx *runtime.Context) {
 	k.round.expected, k.round.reports, k.round.skipped =
 		make(map[string]bool), make(map[string]map[uint64]*messages.VolumeReport), make(map[string]bool)
-	header := k.header()
-	header.Request = k.round.number
+	header := k.header(k.round.number)
 	held, asked := make(map[string][]uint64), 0
 	for _, row := range k.round.rows {
 		for _, m := range row.Members {
@@ -87,7 +86,10 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 			k.round.skipped[node] = true
 			continue
 		}
-		if !k.silent[node] {
+		if k.contacts[node] == nil && k.Rows[i].State != messages.WorkerState_HEALTHY {
+			k.Doubt(ctx, node)
+		}
+		if !k.contact(node).silent {
 			k.round.expected[node] = true
 		}
 		asked++
@@ -101,7 +103,9 @@ func (k *Keeper) requestReports(ctx *runtime.Context) {
 		k.requestScores(ctx)
 		return
 	}
-	ctx.After(reportTimeout.Get(ctx), roundDue{k.round.number})
+	k.round.since, k.askedAt[k.number%uint64(len(k.askedAt))] = ctx.Now(), ctx.Now()
+	ctx.After(reportLinger.Get(ctx), lingerDue{k.number})
+	ctx.After(scoresTimeout.Get(ctx), roundDue{k.number})
 }
 
 // reportedRecently reports whether a worker has reported its disk within the last reportValidTicks ticks.
@@ -113,9 +117,10 @@ func (k *Keeper) reportedRecently(ctx *runtime.Context, node string) bool {
 func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) {
 	if m.Error != nil {
 		ctx.Log().Warn("a worker did not report", "worker", m.Node, "error", m.Error.Message)
+		k.Doubt(ctx, m.Node)
 		return
 	}
-	delete(k.silent, m.Node)
+	k.responded(ctx, m.Node, m.Header.GetRequest())
 	if m.Capacity != nil && k.Space[m.Node] == nil {
 		k.Space[m.Node] = &placement.Space{Report: m.Capacity, At: ctx.Now()}
 	}
@@ -128,31 +133,14 @@ func (k *Keeper) onReport(ctx *runtime.Context, m *messages.ReportVolumesReply) 
 	}
 	k.round.reports[m.Node] = reports
 	delete(k.round.expected, m.Node)
-	switch answered := len(k.round.reports); {
-	case len(k.round.expected) == 0:
+	if len(k.round.expected) == 0 {
 		k.requestScores(ctx)
-	case !k.round.most && answered > len(k.round.expected):
-		// The others should answer soon, or are down.
-		k.round.most = true
-		ctx.After(reportLinger.Get(ctx), roundDue{k.round.number})
 	}
-}
-
-// onRoundDue continues without the workers that did not answer, or repeats the request for scores.
-func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
-	if k.round == nil || k.round.number != m.number || k.round.reports == nil {
-		return
-	}
-	for node := range k.round.expected {
-		k.silent[node] = true
-	}
-	k.requestScores(ctx)
 }
 
 // requestScores ends the collection of reports, and passes them to the placement actor.
 func (k *Keeper) requestScores(ctx *runtime.Context) {
 	r := k.round
-	clear(r.expected)
 	r.collected = &messages.VolumeRound{Status: r.status, Reached: make(map[string]*messages.WorkerView, len(k.Nodes))}
 	for _, node := range k.Nodes {
 		if s := cmp.Or(k.Space[node], &placement.Space{}); r.reports[node] != nil || r.skipped[node] {
@@ -161,7 +149,7 @@ func (k *Keeper) requestScores(ctx *runtime.Context) {
 	}
 	ctx.Request(ctx.Runtime().Local(messages.PlacementPath),
 		&messages.ScoreWorkers{Request: r.number, Round: r.collected})
-	ctx.After(reportTimeout.Get(ctx), roundDue{r.number})
+	ctx.After(scoresTimeout.Get(ctx), roundDue{r.number})
 }
 
 // finishRound compares the reports with the catalog and carries out the actions that follow.

@@ -15,12 +15,15 @@ import (
 // step is one volume being opened or sealed.
 type step struct {
 	action  rules.Action
-	since   time.Time
-	waiting []string // members that have not answered
-	primary bool     // opening: the followers are open, and the primary has its order
+	since   time.Time // of its newest progress
+	waiting []string  // members that have not answered
+	primary bool      // opening: the followers are open, and the primary has its order
 	fenced  []*messages.FenceVolumeReply
 	logging bool // sealing: the command was proposed
 }
+
+// stepRequest marks the request number of a step's orders, whose other bits are the volume. Rounds use their number.
+const stepRequest = 1 << 63
 
 type stepDue struct{ volume uint64 }
 
@@ -86,15 +89,15 @@ func (k *Keeper) open(ctx *runtime.Context, s *step) {
 }
 
 func (k *Keeper) openPrimary(ctx *runtime.Context, s *step) {
-	s.primary, s.waiting = true, s.action.Replicas[:1]
+	s.primary, s.waiting, s.since = true, s.action.Replicas[:1], ctx.Now()
 	k.openOn(ctx, s, s.action.Replicas[0])
 }
 
 func (k *Keeper) openOn(ctx *runtime.Context, s *step, node string) {
 	a := &s.action
 	m := &messages.OpenVolume{
-		Header: k.header(), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation, Start: a.Start,
-		Members: a.Replicas,
+		Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Tier: uint32(a.Tier), Generation: a.Generation,
+		Start: a.Start, Members: a.Replicas,
 	}
 	m.ReplicaGen = k.replicaGens[replicaKey{a.Volume, node}]
 	ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), m)
@@ -150,7 +153,7 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 	}
 	for _, node := range s.waiting {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.FenceVolume{
-			Header: k.header(), Volume: a.Volume, Generation: a.Generation,
+			Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Generation: a.Generation,
 		})
 	}
 	ctx.After(fenceTimeout.Get(ctx), stepDue{a.Volume})
@@ -178,7 +181,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	if s == nil || s.logging || len(s.waiting) == 0 {
 		return
 	}
-	age := ctx.Now().Sub(s.since)
+	age := ctx.Now().Sub(s.since) - k.slack(s.waiting...)
 	switch {
 	case s.action.Kind == rules.Open && age >= openTimeout.Get(ctx):
 		for _, node := range s.waiting {
@@ -194,7 +197,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 		}
 		k.logSeal(ctx, s)
 	default:
-		ctx.After(fenceTimeout.Get(ctx), stepDue{m.volume})
+		ctx.After(fenceTimeout.Get(ctx)/4, stepDue{m.volume})
 	}
 }
 

@@ -39,6 +39,7 @@ type endpoint struct {
 	timeouts   timeouts
 	failed     atomic.Bool
 	rechecking atomic.Bool
+	received   atomic.Uint64 // reads of answers, of all calls
 }
 
 func newEndpoint(url string, s secret, p timeouts) *endpoint {
@@ -53,8 +54,10 @@ func newEndpoint(url string, s secret, p timeouts) *endpoint {
 	}}
 }
 
-// ready reports whether the node says soon that it can serve.
+// ready reports whether the node says soon that it can serve. On a full line the probe may time out; the node then
+// counts as ready if answers to other calls have arrived meanwhile.
 func (e *endpoint) ready(ctx context.Context) bool {
+	before := e.received.Load()
 	ctx, cancel := context.WithTimeout(ctx, e.timeouts.probe)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, e.url+"/readyz?writes=true", nil)
@@ -62,7 +65,10 @@ func (e *endpoint) ready(ctx context.Context) bool {
 		return false
 	}
 	resp, err := e.transport.RoundTrip(req)
-	return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	if err != nil {
+		return ctx.Err() != nil && e.received.Load() != before
+	}
+	return resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 }
 
 // recheck finds out in the background whether a failed endpoint works again, so that no call waits for that.
@@ -77,30 +83,30 @@ func (e *endpoint) recheck() {
 	}
 }
 
-// progress is a reader that notes that it was read.
+// progress is a reader that counts how often it was read.
 type progress struct {
 	from  io.Reader
-	moved *atomic.Bool
+	moved *atomic.Uint64
 }
 
 // Read implements io.Reader.
 func (p progress) Read(into []byte) (int, error) {
-	defer p.moved.Store(true)
+	defer p.moved.Add(1)
 	return p.from.Read(into)
 }
 
 // watch returns when a request has ended or should be given up. With others to try, it does not wait long for a node
 // that is not ready.
-func (e *endpoint) watch(ctx context.Context, moved *atomic.Bool, others bool) {
+func (e *endpoint) watch(ctx context.Context, moved *atomic.Uint64, others bool) {
 	for last := time.Now(); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(e.timeouts.quiet):
 		}
-		if moved.Swap(false) {
+		if moved.Swap(0) > 0 {
 			last = time.Now()
-		} else if time.Since(last) > e.timeouts.silent || others && !e.ready(ctx) && !moved.Load() {
+		} else if time.Since(last) > e.timeouts.silent || others && !e.ready(ctx) && moved.Load() == 0 {
 			return
 		}
 	}
@@ -110,7 +116,7 @@ func (e *endpoint) watch(ctx context.Context, moved *atomic.Bool, others bool) {
 func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others bool) (*messages.LinkAnswer, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var moved atomic.Bool
+	var moved atomic.Uint64
 	go func() {
 		e.watch(ctx, &moved, others)
 		cancel()
@@ -139,7 +145,7 @@ func (e *endpoint) post(ctx context.Context, chunks [][]byte, size int, others b
 		return nil, e.refusal(resp)
 	}
 	data, answer := make([]byte, resp.ContentLength), &messages.LinkAnswer{}
-	if _, err := io.ReadFull(progress{resp.Body, &moved}, data); err != nil {
+	if _, err := io.ReadFull(progress{progress{resp.Body, &e.received}, &moved}, data); err != nil {
 		return nil, e.broken(ctx, err)
 	}
 	if messages.DecodeLink(data, answer, func(int64) error { return nil }) != nil {

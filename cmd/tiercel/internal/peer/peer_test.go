@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
@@ -179,5 +180,25 @@ func TestCall_RejectsAnAnswerOfAnotherFormat(t *testing.T) {
 			w.Header().Set("Content-Type", "application/vnd.tiercel.link"+format)
 		}))()
 		assert.Equal(t, model.ReasonFormat, model.ReasonOf(err), format)
+	}
+}
+
+func TestReady_AProbeMayTimeOutWhileOtherCallsAreAnswered(t *testing.T) {
+	for _, answers := range []bool{false, true} {
+		ctx, timeOut := context.WithCancel(t.Context())
+		e := newEndpoint("", secret{}, timeouts{quiet: time.Hour, probe: time.Hour})
+		e.url = node(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodHead {
+				echo(w, r)
+				return
+			}
+			if answers {
+				_, err := e.post(t.Context(), [][]byte{{0}}, 1, false)
+				assert.NoError(t, err)
+			}
+			timeOut()
+			silent(w, r)
+		})
+		assert.Equal(t, answers, e.ready(ctx))
 	}
 }

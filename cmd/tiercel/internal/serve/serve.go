@@ -189,7 +189,7 @@ func (s *serving) open(ctx context.Context) error {
 		Asker: s.node.Edge(), Gateway: s.node.Local(messages.GatewayPath), Volumes: s.data.Volumes,
 		Node: string(id.NodeID), Worker: func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.WorkerPath) },
 		Root:    func(n model.NodeID) *actor.PID { return s.node.Peer(n, messages.NodePath) },
-		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath),
+		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath), DiskProgress: s.node.DiskProgress,
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
 	})

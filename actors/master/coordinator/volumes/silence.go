@@ -1,0 +1,130 @@
+package volumes
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// A worker that is missing from a round loses its open volumes, so a round waits for a worker that is merely late. It
+// continues without a worker if there is evidence of a failure, or no progress for reportTimeout.
+
+// contact is what the keeper knows about the responsiveness of a worker.
+type contact struct {
+	silent    bool          // it has missed a round; rounds do not wait for it until it responds
+	doubted   bool          // there is other evidence that it has failed; rounds wait only for reportLinger
+	watched   *actor.PID    // set while it is late
+	roundTrip time.Duration // of its newest report
+}
+
+// maxSlack limits how much a slow round trip extends a timeout.
+const maxSlack = 4 * time.Second
+
+type lingerDue struct{ number uint64 }
+
+func (k *Keeper) contact(node string) *contact {
+	if k.contacts[node] == nil {
+		k.contacts[node] = &contact{}
+	}
+	return k.contacts[node]
+}
+
+// responded clears all doubts about a worker that has reported for a round, and measures its round trip.
+func (k *Keeper) responded(ctx *runtime.Context, node string, round uint64) {
+	c, kept := contact{}, uint64(len(k.askedAt))
+	if k.number-round < kept {
+		c.roundTrip = ctx.Now().Sub(k.askedAt[round%kept])
+	}
+	*k.contact(node) = c
+}
+
+// slack returns what to add to a timeout for the slowest round trip of these workers.
+func (k *Keeper) slack(nodes ...string) (slack time.Duration) {
+	for _, node := range nodes {
+		slack = max(slack, min(2*k.contact(node).roundTrip, maxSlack))
+	}
+	return slack
+}
+
+// onProgress restarts the timeouts of the round and the steps that wait for a busy disk or link.
+func (k *Keeper) onProgress(ctx *runtime.Context, m *messages.Progress) {
+	for _, request := range m.Requests {
+		if s := k.steps[request^stepRequest]; s != nil {
+			s.since = ctx.Now()
+		} else if k.round != nil && k.round.number == request {
+			k.round.since = ctx.Now()
+		}
+	}
+}
+
+// Doubt records evidence that a worker has failed.
+func (k *Keeper) Doubt(ctx *runtime.Context, node string) {
+	k.contact(node).doubted = true
+	if k.round != nil && k.round.expected[node] {
+		ctx.After(reportLinger.Get(ctx), lingerDue{k.round.number})
+	}
+}
+
+// onLingerDue watches the late workers, which reveals a dead process immediately, and gives up the doubted ones.
+func (k *Keeper) onLingerDue(ctx *runtime.Context, m lingerDue) {
+	for _, node := range k.awaited(m.number) {
+		c := k.contact(node)
+		if c.doubted {
+			k.giveUp(ctx, node)
+			continue
+		}
+		c.watched = ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath)
+		ctx.Watch(c.watched)
+	}
+}
+
+func (k *Keeper) onTerminated(ctx *runtime.Context, m *actor.Terminated) {
+	for _, node := range k.awaited(k.number) {
+		if pid := k.contact(node).watched; pid != nil && runtime.SameActor(pid, m.Who) {
+			k.giveUp(ctx, node)
+		}
+	}
+}
+
+// onRoundDue gives up the workers that make no progress, or repeats the request for scores.
+func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
+	r := k.round
+	if r == nil || r.number != m.number || r.reports == nil {
+		return
+	}
+	late := k.awaited(r.number)
+	if len(late) == 0 {
+		k.requestScores(ctx)
+		return
+	}
+	if left := reportTimeout.Get(ctx) + k.slack(late...) - ctx.Now().Sub(r.since); left > 0 {
+		ctx.After(max(left, time.Millisecond), m)
+		return
+	}
+	for _, node := range late {
+		k.giveUp(ctx, node)
+	}
+}
+
+// awaited returns the workers that a round still waits for, in order.
+func (k *Keeper) awaited(round uint64) []string {
+	if k.round == nil || k.round.number != round {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(k.round.expected))
+}
+
+// giveUp continues the round without an awaited worker.
+func (k *Keeper) giveUp(ctx *runtime.Context, node string) {
+	k.contact(node).silent = true
+	delete(k.round.expected, node)
+	if len(k.round.expected) == 0 {
+		k.requestScores(ctx)
+	}
+}

@@ -1,0 +1,39 @@
+package raftlog
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+
+	"tiercel/actors/runtime"
+)
+
+// keepContact is called every tick. Raft sends nothing while a Ready is being persisted, which takes seconds on a
+// saturated disk. So a leader sends its own heartbeats meanwhile, and a follower its own responses, but only if the
+// disk has made progress since the last ones: a node with a hung disk must fall silent.
+//
+// These messages carry only a durable term. They commit no entry and confirm no read.
+func (l *Log) keepContact(ctx *runtime.Context) {
+	if !l.diskBusy || l.ready == nil || l.ready.newTerm {
+		return
+	}
+	now, status := ctx.Now(), l.node.BasicStatus()
+	stall, quiet := ctx.Runtime().DiskProgress().WriteStall(l.ready.since, now), now.Sub(l.ready.contactAt)
+	if quiet < l.interval()/2 || stall >= quiet || status.GetTerm() != l.state.GetTerm() {
+		return
+	}
+	l.ready.contactAt = now
+	var out []*raftpb.Message
+	add := func(kind raftpb.MessageType, to uint64) {
+		out = append(out, &raftpb.Message{Type: &kind, From: &l.cfg.RaftID, To: &to, Term: new(status.GetTerm())})
+	}
+	switch {
+	case status.RaftState == raft.StateLeader:
+		l.node.WithProgress(func(id uint64, _ raft.ProgressType, _ tracker.Progress) {
+			add(raftpb.MessageType_MsgHeartbeat, id)
+		})
+	case status.Lead != raft.None && now.Sub(l.silence.leaderAt) < l.interval():
+		add(raftpb.MessageType_MsgHeartbeatResp, status.Lead)
+	}
+	l.send(ctx, out)
+}
