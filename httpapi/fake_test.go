@@ -25,7 +25,7 @@ type fakeGateway struct {
 	contents     map[uint64][]byte    // by volume: one per version
 	version      uint64
 	extentBytes  int
-	remote       bool // all content is on other nodes
+	opened, open atomic.Int64 // readers of OpenExtents
 	now          time.Time
 	backup       fakeBackup
 	pins, unpins atomic.Int64
@@ -201,8 +201,6 @@ func (g *fakeGateway) ReadExtent(_ context.Context, e *messages.Extent, from, to
 	}
 	return append(dst, content[e.Offset+from:e.Offset+to]...), nil
 }
-
-func (g *fakeGateway) Remote(*messages.Extent) bool { return g.remote }
 
 func (g *fakeGateway) Pin(context.Context, messages.PinKind, string, string, []*messages.Extent) (model.Pin, error) {
 	if g.latePins.Add(-1) >= 0 {

@@ -57,9 +57,8 @@ func TestDownload_PinsOnlyIfItNeedsSeveralReads(t *testing.T) {
 
 func TestDownload_ReleasesItsPinAfterAFailedRead(t *testing.T) {
 	for name, read := range map[string]func(*world){
-		"local":  func(w *world) { w.get("/three") },
-		"remote": func(w *world) { w.gw.remote = true; w.get("/three") },
-		"batch":  func(w *world) { w.readBatch(`{"paths":["/three"]}`) },
+		"get":   func(w *world) { w.get("/three") },
+		"batch": func(w *world) { w.readBatch(`{"paths":["/three"]}`) },
 	} {
 		for _, failsAt := range []uint64{0, 2 * request.PieceBytes} {
 			t.Run(name, func(t *testing.T) {
@@ -72,6 +71,7 @@ func TestDownload_ReleasesItsPinAfterAFailedRead(t *testing.T) {
 				}
 				read(w)
 				w.wantPins(1)
+				assert.Zero(t, w.gw.open.Load(), "the read-ahead continues")
 			})
 		}
 	}

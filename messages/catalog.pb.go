@@ -143,7 +143,7 @@ func (x List_Of) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use List_Of.Descriptor instead.
 func (List_Of) EnumDescriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{4, 0}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // Quorum-checked read of the catalog.
@@ -245,6 +245,7 @@ type StatReply struct {
 	CopiesWanted      uint32                 `protobuf:"varint,10,opt,name=copies_wanted,json=copiesWanted,proto3" json:"copies_wanted,omitempty"`               // by the tier's row; 0: by the replication factor
 	Away              []string               `protobuf:"bytes,11,rep,name=away,proto3" json:"away,omitempty"`                                                    // members of these volumes that are unreachable or gone, by the log
 	TierOf            uint32                 `protobuf:"varint,12,opt,name=tier_of,json=tierOf,proto3" json:"tier_of,omitempty"`                                 // if the request has tier_of
+	Locations         []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"`                                          // of the members of these volumes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -363,6 +364,81 @@ func (x *StatReply) GetTierOf() uint32 {
 	return 0
 }
 
+func (x *StatReply) GetLocations() []*NodeLocation {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
+type NodeLocation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Rack          string                 `protobuf:"bytes,3,opt,name=rack,proto3" json:"rack,omitempty"`
+	Dc            string                 `protobuf:"bytes,4,opt,name=dc,proto3" json:"dc,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeLocation) Reset() {
+	*x = NodeLocation{}
+	mi := &file_messages_catalog_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeLocation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeLocation) ProtoMessage() {}
+
+func (x *NodeLocation) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_catalog_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeLocation.ProtoReflect.Descriptor instead.
+func (*NodeLocation) Descriptor() ([]byte, []int) {
+	return file_messages_catalog_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *NodeLocation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeLocation) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *NodeLocation) GetRack() string {
+	if x != nil {
+		return x.Rack
+	}
+	return ""
+}
+
+func (x *NodeLocation) GetDc() string {
+	if x != nil {
+		return x.Dc
+	}
+	return ""
+}
+
 // Extents of a file that has a manifest, from a position; not_found when the
 // file is no longer at that version.
 type ReadManifest struct {
@@ -379,7 +455,7 @@ type ReadManifest struct {
 
 func (x *ReadManifest) Reset() {
 	*x = ReadManifest{}
-	mi := &file_messages_catalog_proto_msgTypes[2]
+	mi := &file_messages_catalog_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -391,7 +467,7 @@ func (x *ReadManifest) String() string {
 func (*ReadManifest) ProtoMessage() {}
 
 func (x *ReadManifest) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[2]
+	mi := &file_messages_catalog_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -404,7 +480,7 @@ func (x *ReadManifest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifest.ProtoReflect.Descriptor instead.
 func (*ReadManifest) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{2}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReadManifest) GetHeader() *Header {
@@ -456,14 +532,15 @@ type ReadManifestReply struct {
 	Extents       []*Extent              `protobuf:"bytes,3,rep,name=extents,proto3" json:"extents,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"` // of these extents
 	Unchecked     bool                   `protobuf:"varint,5,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
-	Away          []string               `protobuf:"bytes,6,rep,name=away,proto3" json:"away,omitempty"` // as in StatReply
+	Away          []string               `protobuf:"bytes,6,rep,name=away,proto3" json:"away,omitempty"`            // as in StatReply
+	Locations     []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"` // as in StatReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadManifestReply) Reset() {
 	*x = ReadManifestReply{}
-	mi := &file_messages_catalog_proto_msgTypes[3]
+	mi := &file_messages_catalog_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -475,7 +552,7 @@ func (x *ReadManifestReply) String() string {
 func (*ReadManifestReply) ProtoMessage() {}
 
 func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[3]
+	mi := &file_messages_catalog_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -488,7 +565,7 @@ func (x *ReadManifestReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadManifestReply.ProtoReflect.Descriptor instead.
 func (*ReadManifestReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{3}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ReadManifestReply) GetHeader() *Header {
@@ -533,6 +610,13 @@ func (x *ReadManifestReply) GetAway() []string {
 	return nil
 }
 
+func (x *ReadManifestReply) GetLocations() []*NodeLocation {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
 type List struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Header    *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -557,7 +641,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_messages_catalog_proto_msgTypes[4]
+	mi := &file_messages_catalog_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +653,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[4]
+	mi := &file_messages_catalog_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +666,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{4}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *List) GetHeader() *Header {
@@ -706,7 +790,7 @@ type ListReply struct {
 
 func (x *ListReply) Reset() {
 	*x = ListReply{}
-	mi := &file_messages_catalog_proto_msgTypes[5]
+	mi := &file_messages_catalog_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +802,7 @@ func (x *ListReply) String() string {
 func (*ListReply) ProtoMessage() {}
 
 func (x *ListReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[5]
+	mi := &file_messages_catalog_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +815,7 @@ func (x *ListReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReply.ProtoReflect.Descriptor instead.
 func (*ListReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{5}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListReply) GetHeader() *Header {
@@ -837,7 +921,7 @@ type ListedFile struct {
 
 func (x *ListedFile) Reset() {
 	*x = ListedFile{}
-	mi := &file_messages_catalog_proto_msgTypes[6]
+	mi := &file_messages_catalog_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +933,7 @@ func (x *ListedFile) String() string {
 func (*ListedFile) ProtoMessage() {}
 
 func (x *ListedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[6]
+	mi := &file_messages_catalog_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +946,7 @@ func (x *ListedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedFile.ProtoReflect.Descriptor instead.
 func (*ListedFile) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{6}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListedFile) GetPath() string {
@@ -906,7 +990,7 @@ type ReadLink struct {
 
 func (x *ReadLink) Reset() {
 	*x = ReadLink{}
-	mi := &file_messages_catalog_proto_msgTypes[7]
+	mi := &file_messages_catalog_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -918,7 +1002,7 @@ func (x *ReadLink) String() string {
 func (*ReadLink) ProtoMessage() {}
 
 func (x *ReadLink) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[7]
+	mi := &file_messages_catalog_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -931,7 +1015,7 @@ func (x *ReadLink) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLink.ProtoReflect.Descriptor instead.
 func (*ReadLink) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{7}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReadLink) GetHeader() *Header {
@@ -968,14 +1052,15 @@ type ReadLinkReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Page          *LinkPage              `protobuf:"bytes,3,opt,name=page,proto3" json:"page,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,4,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"` // as in StatReply
+	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`            // as in StatReply
+	Locations     []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"` // as in StatReply
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadLinkReply) Reset() {
 	*x = ReadLinkReply{}
-	mi := &file_messages_catalog_proto_msgTypes[8]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -987,7 +1072,7 @@ func (x *ReadLinkReply) String() string {
 func (*ReadLinkReply) ProtoMessage() {}
 
 func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[8]
+	mi := &file_messages_catalog_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1000,7 +1085,7 @@ func (x *ReadLinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadLinkReply.ProtoReflect.Descriptor instead.
 func (*ReadLinkReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{8}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadLinkReply) GetHeader() *Header {
@@ -1038,6 +1123,13 @@ func (x *ReadLinkReply) GetAway() []string {
 	return nil
 }
 
+func (x *ReadLinkReply) GetLocations() []*NodeLocation {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
 type ClusterStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1049,7 +1141,7 @@ type ClusterStatus struct {
 
 func (x *ClusterStatus) Reset() {
 	*x = ClusterStatus{}
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1153,7 @@ func (x *ClusterStatus) String() string {
 func (*ClusterStatus) ProtoMessage() {}
 
 func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[9]
+	mi := &file_messages_catalog_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1166,7 @@ func (x *ClusterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatus.ProtoReflect.Descriptor instead.
 func (*ClusterStatus) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{9}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ClusterStatus) GetHeader() *Header {
@@ -1109,7 +1201,7 @@ type VolumeSelection struct {
 
 func (x *VolumeSelection) Reset() {
 	*x = VolumeSelection{}
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1213,7 @@ func (x *VolumeSelection) String() string {
 func (*VolumeSelection) ProtoMessage() {}
 
 func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[10]
+	mi := &file_messages_catalog_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1226,7 @@ func (x *VolumeSelection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSelection.ProtoReflect.Descriptor instead.
 func (*VolumeSelection) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{10}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeSelection) GetOnNodes() []string {
@@ -1162,7 +1254,7 @@ type VolumeCursor struct {
 
 func (x *VolumeCursor) Reset() {
 	*x = VolumeCursor{}
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1266,7 @@ func (x *VolumeCursor) String() string {
 func (*VolumeCursor) ProtoMessage() {}
 
 func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[11]
+	mi := &file_messages_catalog_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1279,7 @@ func (x *VolumeCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeCursor.ProtoReflect.Descriptor instead.
 func (*VolumeCursor) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{11}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VolumeCursor) GetIndex() uint64 {
@@ -1217,7 +1309,7 @@ type VolumeChanges struct {
 
 func (x *VolumeChanges) Reset() {
 	*x = VolumeChanges{}
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1229,7 +1321,7 @@ func (x *VolumeChanges) String() string {
 func (*VolumeChanges) ProtoMessage() {}
 
 func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[12]
+	mi := &file_messages_catalog_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1242,7 +1334,7 @@ func (x *VolumeChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChanges.ProtoReflect.Descriptor instead.
 func (*VolumeChanges) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{12}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeChanges) GetContinues() bool {
@@ -1287,7 +1379,7 @@ type VolumeTotals struct {
 
 func (x *VolumeTotals) Reset() {
 	*x = VolumeTotals{}
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1299,7 +1391,7 @@ func (x *VolumeTotals) String() string {
 func (*VolumeTotals) ProtoMessage() {}
 
 func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[13]
+	mi := &file_messages_catalog_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1312,7 +1404,7 @@ func (x *VolumeTotals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals.ProtoReflect.Descriptor instead.
 func (*VolumeTotals) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{13}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VolumeTotals) GetClasses() []*VolumeTotals_Class {
@@ -1387,7 +1479,7 @@ type ClusterStatusReply struct {
 
 func (x *ClusterStatusReply) Reset() {
 	*x = ClusterStatusReply{}
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1491,7 @@ func (x *ClusterStatusReply) String() string {
 func (*ClusterStatusReply) ProtoMessage() {}
 
 func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[14]
+	mi := &file_messages_catalog_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1504,7 @@ func (x *ClusterStatusReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusReply.ProtoReflect.Descriptor instead.
 func (*ClusterStatusReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{14}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClusterStatusReply) GetHeader() *Header {
@@ -1630,7 +1722,7 @@ type TierUse struct {
 
 func (x *TierUse) Reset() {
 	*x = TierUse{}
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1642,7 +1734,7 @@ func (x *TierUse) String() string {
 func (*TierUse) ProtoMessage() {}
 
 func (x *TierUse) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[15]
+	mi := &file_messages_catalog_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1655,7 +1747,7 @@ func (x *TierUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierUse.ProtoReflect.Descriptor instead.
 func (*TierUse) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{15}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TierUse) GetTier() uint32 {
@@ -1693,7 +1785,7 @@ type UsageDifference struct {
 
 func (x *UsageDifference) Reset() {
 	*x = UsageDifference{}
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1797,7 @@ func (x *UsageDifference) String() string {
 func (*UsageDifference) ProtoMessage() {}
 
 func (x *UsageDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[16]
+	mi := &file_messages_catalog_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1810,7 @@ func (x *UsageDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageDifference.ProtoReflect.Descriptor instead.
 func (*UsageDifference) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{16}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *UsageDifference) GetTenant() string {
@@ -1771,7 +1863,7 @@ type QuotaStand struct {
 
 func (x *QuotaStand) Reset() {
 	*x = QuotaStand{}
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1875,7 @@ func (x *QuotaStand) String() string {
 func (*QuotaStand) ProtoMessage() {}
 
 func (x *QuotaStand) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[17]
+	mi := &file_messages_catalog_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1888,7 @@ func (x *QuotaStand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStand.ProtoReflect.Descriptor instead.
 func (*QuotaStand) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{17}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QuotaStand) GetHeader() *Header {
@@ -1846,7 +1938,7 @@ type QuotaQuestion struct {
 
 func (x *QuotaQuestion) Reset() {
 	*x = QuotaQuestion{}
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1858,7 +1950,7 @@ func (x *QuotaQuestion) String() string {
 func (*QuotaQuestion) ProtoMessage() {}
 
 func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[18]
+	mi := &file_messages_catalog_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1871,7 +1963,7 @@ func (x *QuotaQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaQuestion.ProtoReflect.Descriptor instead.
 func (*QuotaQuestion) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{18}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QuotaQuestion) GetTenant() string {
@@ -1918,7 +2010,7 @@ type QuotaStandReply struct {
 
 func (x *QuotaStandReply) Reset() {
 	*x = QuotaStandReply{}
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2022,7 @@ func (x *QuotaStandReply) String() string {
 func (*QuotaStandReply) ProtoMessage() {}
 
 func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[19]
+	mi := &file_messages_catalog_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2035,7 @@ func (x *QuotaStandReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaStandReply.ProtoReflect.Descriptor instead.
 func (*QuotaStandReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{19}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuotaStandReply) GetHeader() *Header {
@@ -2014,7 +2106,7 @@ type QuotaAnswer struct {
 
 func (x *QuotaAnswer) Reset() {
 	*x = QuotaAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2026,7 +2118,7 @@ func (x *QuotaAnswer) String() string {
 func (*QuotaAnswer) ProtoMessage() {}
 
 func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[20]
+	mi := &file_messages_catalog_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2039,7 +2131,7 @@ func (x *QuotaAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuotaAnswer.ProtoReflect.Descriptor instead.
 func (*QuotaAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{20}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *QuotaAnswer) GetLimited() bool {
@@ -2081,7 +2173,7 @@ type StagedUpload struct {
 
 func (x *StagedUpload) Reset() {
 	*x = StagedUpload{}
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2185,7 @@ func (x *StagedUpload) String() string {
 func (*StagedUpload) ProtoMessage() {}
 
 func (x *StagedUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[21]
+	mi := &file_messages_catalog_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2198,7 @@ func (x *StagedUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedUpload.ProtoReflect.Descriptor instead.
 func (*StagedUpload) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{21}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StagedUpload) GetId() uint64 {
@@ -2144,7 +2236,7 @@ type ListTenants struct {
 
 func (x *ListTenants) Reset() {
 	*x = ListTenants{}
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2156,7 +2248,7 @@ func (x *ListTenants) String() string {
 func (*ListTenants) ProtoMessage() {}
 
 func (x *ListTenants) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[22]
+	mi := &file_messages_catalog_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2169,7 +2261,7 @@ func (x *ListTenants) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenants.ProtoReflect.Descriptor instead.
 func (*ListTenants) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{22}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListTenants) GetHeader() *Header {
@@ -2219,7 +2311,7 @@ type ListTenantsReply struct {
 
 func (x *ListTenantsReply) Reset() {
 	*x = ListTenantsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2323,7 @@ func (x *ListTenantsReply) String() string {
 func (*ListTenantsReply) ProtoMessage() {}
 
 func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[23]
+	mi := &file_messages_catalog_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2336,7 @@ func (x *ListTenantsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsReply.ProtoReflect.Descriptor instead.
 func (*ListTenantsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{23}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListTenantsReply) GetHeader() *Header {
@@ -2285,7 +2377,7 @@ type NamedTenant struct {
 
 func (x *NamedTenant) Reset() {
 	*x = NamedTenant{}
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2389,7 @@ func (x *NamedTenant) String() string {
 func (*NamedTenant) ProtoMessage() {}
 
 func (x *NamedTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[24]
+	mi := &file_messages_catalog_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2402,7 @@ func (x *NamedTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedTenant.ProtoReflect.Descriptor instead.
 func (*NamedTenant) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{24}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NamedTenant) GetName() string {
@@ -2339,7 +2431,7 @@ type SurveyUsage struct {
 
 func (x *SurveyUsage) Reset() {
 	*x = SurveyUsage{}
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2443,7 @@ func (x *SurveyUsage) String() string {
 func (*SurveyUsage) ProtoMessage() {}
 
 func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[25]
+	mi := &file_messages_catalog_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2456,7 @@ func (x *SurveyUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsage.ProtoReflect.Descriptor instead.
 func (*SurveyUsage) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{25}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SurveyUsage) GetHeader() *Header {
@@ -2404,7 +2496,7 @@ type SurveyUsageReply struct {
 
 func (x *SurveyUsageReply) Reset() {
 	*x = SurveyUsageReply{}
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2508,7 @@ func (x *SurveyUsageReply) String() string {
 func (*SurveyUsageReply) ProtoMessage() {}
 
 func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[26]
+	mi := &file_messages_catalog_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2521,7 @@ func (x *SurveyUsageReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyUsageReply.ProtoReflect.Descriptor instead.
 func (*SurveyUsageReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{26}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SurveyUsageReply) GetHeader() *Header {
@@ -2498,7 +2590,7 @@ type ApplyEntries struct {
 
 func (x *ApplyEntries) Reset() {
 	*x = ApplyEntries{}
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2510,7 +2602,7 @@ func (x *ApplyEntries) String() string {
 func (*ApplyEntries) ProtoMessage() {}
 
 func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[27]
+	mi := &file_messages_catalog_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2523,7 +2615,7 @@ func (x *ApplyEntries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyEntries.ProtoReflect.Descriptor instead.
 func (*ApplyEntries) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{27}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ApplyEntries) GetEntries() []*LogEntry {
@@ -2553,7 +2645,7 @@ type LogEntry struct {
 
 func (x *LogEntry) Reset() {
 	*x = LogEntry{}
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2657,7 @@ func (x *LogEntry) String() string {
 func (*LogEntry) ProtoMessage() {}
 
 func (x *LogEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[28]
+	mi := &file_messages_catalog_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2670,7 @@ func (x *LogEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogEntry.ProtoReflect.Descriptor instead.
 func (*LogEntry) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{28}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LogEntry) GetIndex() uint64 {
@@ -2625,7 +2717,7 @@ type EntriesApplied struct {
 
 func (x *EntriesApplied) Reset() {
 	*x = EntriesApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2729,7 @@ func (x *EntriesApplied) String() string {
 func (*EntriesApplied) ProtoMessage() {}
 
 func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[29]
+	mi := &file_messages_catalog_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2742,7 @@ func (x *EntriesApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesApplied.ProtoReflect.Descriptor instead.
 func (*EntriesApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{29}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EntriesApplied) GetApplied() uint64 {
@@ -2671,7 +2763,7 @@ type CommandsApplied struct {
 
 func (x *CommandsApplied) Reset() {
 	*x = CommandsApplied{}
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2683,7 +2775,7 @@ func (x *CommandsApplied) String() string {
 func (*CommandsApplied) ProtoMessage() {}
 
 func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[30]
+	mi := &file_messages_catalog_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2696,7 +2788,7 @@ func (x *CommandsApplied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandsApplied.ProtoReflect.Descriptor instead.
 func (*CommandsApplied) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{30}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CommandsApplied) GetOutcomes() []*CommitOutcome {
@@ -2737,7 +2829,7 @@ type CatalogLoaded struct {
 
 func (x *CatalogLoaded) Reset() {
 	*x = CatalogLoaded{}
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2749,7 +2841,7 @@ func (x *CatalogLoaded) String() string {
 func (*CatalogLoaded) ProtoMessage() {}
 
 func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[31]
+	mi := &file_messages_catalog_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2762,7 +2854,7 @@ func (x *CatalogLoaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatalogLoaded.ProtoReflect.Descriptor instead.
 func (*CatalogLoaded) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{31}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CatalogLoaded) GetApplied() uint64 {
@@ -2825,7 +2917,7 @@ type RebuildIndex struct {
 
 func (x *RebuildIndex) Reset() {
 	*x = RebuildIndex{}
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2837,7 +2929,7 @@ func (x *RebuildIndex) String() string {
 func (*RebuildIndex) ProtoMessage() {}
 
 func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[32]
+	mi := &file_messages_catalog_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2850,7 +2942,7 @@ func (x *RebuildIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndex.ProtoReflect.Descriptor instead.
 func (*RebuildIndex) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{32}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RebuildIndex) GetCause() string {
@@ -2873,7 +2965,7 @@ type IndexState struct {
 
 func (x *IndexState) Reset() {
 	*x = IndexState{}
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +2977,7 @@ func (x *IndexState) String() string {
 func (*IndexState) ProtoMessage() {}
 
 func (x *IndexState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[33]
+	mi := &file_messages_catalog_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +2990,7 @@ func (x *IndexState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexState.ProtoReflect.Descriptor instead.
 func (*IndexState) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{33}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *IndexState) GetRaftId() uint64 {
@@ -2938,7 +3030,7 @@ type AttachCatalog struct {
 
 func (x *AttachCatalog) Reset() {
 	*x = AttachCatalog{}
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3042,7 @@ func (x *AttachCatalog) String() string {
 func (*AttachCatalog) ProtoMessage() {}
 
 func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[34]
+	mi := &file_messages_catalog_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3055,7 @@ func (x *AttachCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachCatalog.ProtoReflect.Descriptor instead.
 func (*AttachCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{34}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AttachCatalog) GetLogFirst() uint64 {
@@ -2981,7 +3073,7 @@ type TakeSnapshot struct {
 
 func (x *TakeSnapshot) Reset() {
 	*x = TakeSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3085,7 @@ func (x *TakeSnapshot) String() string {
 func (*TakeSnapshot) ProtoMessage() {}
 
 func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[35]
+	mi := &file_messages_catalog_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3098,7 @@ func (x *TakeSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeSnapshot.ProtoReflect.Descriptor instead.
 func (*TakeSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{35}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
 }
 
 // Log -> catalog: finish the current snapshot without pausing.
@@ -3018,7 +3110,7 @@ type HurrySnapshot struct {
 
 func (x *HurrySnapshot) Reset() {
 	*x = HurrySnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3122,7 @@ func (x *HurrySnapshot) String() string {
 func (*HurrySnapshot) ProtoMessage() {}
 
 func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[36]
+	mi := &file_messages_catalog_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3135,7 @@ func (x *HurrySnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HurrySnapshot.ProtoReflect.Descriptor instead.
 func (*HurrySnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{36}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
 }
 
 // Catalog -> log -> senders of WantSnapshot, about once a second: the current snapshot has made progress.
@@ -3055,7 +3147,7 @@ type SnapshotAdvanced struct {
 
 func (x *SnapshotAdvanced) Reset() {
 	*x = SnapshotAdvanced{}
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3067,7 +3159,7 @@ func (x *SnapshotAdvanced) String() string {
 func (*SnapshotAdvanced) ProtoMessage() {}
 
 func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[37]
+	mi := &file_messages_catalog_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3080,7 +3172,7 @@ func (x *SnapshotAdvanced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAdvanced.ProtoReflect.Descriptor instead.
 func (*SnapshotAdvanced) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{37}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
 }
 
 // With an error, index is 0 if no snapshot was begun.
@@ -3097,7 +3189,7 @@ type SnapshotTaken struct {
 
 func (x *SnapshotTaken) Reset() {
 	*x = SnapshotTaken{}
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3201,7 @@ func (x *SnapshotTaken) String() string {
 func (*SnapshotTaken) ProtoMessage() {}
 
 func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[38]
+	mi := &file_messages_catalog_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3214,7 @@ func (x *SnapshotTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTaken.ProtoReflect.Descriptor instead.
 func (*SnapshotTaken) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{38}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SnapshotTaken) GetIndex() uint64 {
@@ -3172,7 +3264,7 @@ type FetchSnapshot struct {
 
 func (x *FetchSnapshot) Reset() {
 	*x = FetchSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3184,7 +3276,7 @@ func (x *FetchSnapshot) String() string {
 func (*FetchSnapshot) ProtoMessage() {}
 
 func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[39]
+	mi := &file_messages_catalog_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3197,7 +3289,7 @@ func (x *FetchSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshot.ProtoReflect.Descriptor instead.
 func (*FetchSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{39}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *FetchSnapshot) GetHeader() *Header {
@@ -3236,7 +3328,7 @@ type FetchSnapshotReply struct {
 
 func (x *FetchSnapshotReply) Reset() {
 	*x = FetchSnapshotReply{}
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3340,7 @@ func (x *FetchSnapshotReply) String() string {
 func (*FetchSnapshotReply) ProtoMessage() {}
 
 func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[40]
+	mi := &file_messages_catalog_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3353,7 @@ func (x *FetchSnapshotReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchSnapshotReply.ProtoReflect.Descriptor instead.
 func (*FetchSnapshotReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{40}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FetchSnapshotReply) GetHeader() *Header {
@@ -3327,7 +3419,7 @@ type InstallSnapshot struct {
 
 func (x *InstallSnapshot) Reset() {
 	*x = InstallSnapshot{}
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3339,7 +3431,7 @@ func (x *InstallSnapshot) String() string {
 func (*InstallSnapshot) ProtoMessage() {}
 
 func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[41]
+	mi := &file_messages_catalog_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3352,7 +3444,7 @@ func (x *InstallSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallSnapshot.ProtoReflect.Descriptor instead.
 func (*InstallSnapshot) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{41}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *InstallSnapshot) GetNode() string {
@@ -3394,7 +3486,7 @@ type SnapshotInstalled struct {
 
 func (x *SnapshotInstalled) Reset() {
 	*x = SnapshotInstalled{}
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3498,7 @@ func (x *SnapshotInstalled) String() string {
 func (*SnapshotInstalled) ProtoMessage() {}
 
 func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[42]
+	mi := &file_messages_catalog_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3511,7 @@ func (x *SnapshotInstalled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotInstalled.ProtoReflect.Descriptor instead.
 func (*SnapshotInstalled) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{42}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SnapshotInstalled) GetIndex() uint64 {
@@ -3455,7 +3547,7 @@ type SnapshotRefused struct {
 
 func (x *SnapshotRefused) Reset() {
 	*x = SnapshotRefused{}
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3467,7 +3559,7 @@ func (x *SnapshotRefused) String() string {
 func (*SnapshotRefused) ProtoMessage() {}
 
 func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[43]
+	mi := &file_messages_catalog_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3480,7 +3572,7 @@ func (x *SnapshotRefused) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRefused.ProtoReflect.Descriptor instead.
 func (*SnapshotRefused) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{43}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SnapshotRefused) GetFrom() uint64 {
@@ -3517,7 +3609,7 @@ type Lookup struct {
 
 func (x *Lookup) Reset() {
 	*x = Lookup{}
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3529,7 +3621,7 @@ func (x *Lookup) String() string {
 func (*Lookup) ProtoMessage() {}
 
 func (x *Lookup) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[44]
+	mi := &file_messages_catalog_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3542,7 +3634,7 @@ func (x *Lookup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lookup.ProtoReflect.Descriptor instead.
 func (*Lookup) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{44}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Lookup) GetHeader() *Header {
@@ -3595,7 +3687,7 @@ type LookupItem struct {
 
 func (x *LookupItem) Reset() {
 	*x = LookupItem{}
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3607,7 +3699,7 @@ func (x *LookupItem) String() string {
 func (*LookupItem) ProtoMessage() {}
 
 func (x *LookupItem) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[45]
+	mi := &file_messages_catalog_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3620,7 +3712,7 @@ func (x *LookupItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupItem.ProtoReflect.Descriptor instead.
 func (*LookupItem) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{45}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *LookupItem) GetKind() isLookupItem_Kind {
@@ -3810,7 +3902,7 @@ type LookupReply struct {
 
 func (x *LookupReply) Reset() {
 	*x = LookupReply{}
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3822,7 +3914,7 @@ func (x *LookupReply) String() string {
 func (*LookupReply) ProtoMessage() {}
 
 func (x *LookupReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[46]
+	mi := &file_messages_catalog_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3835,7 +3927,7 @@ func (x *LookupReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupReply.ProtoReflect.Descriptor instead.
 func (*LookupReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{46}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LookupReply) GetHeader() *Header {
@@ -3881,7 +3973,7 @@ type LookupAnswer struct {
 
 func (x *LookupAnswer) Reset() {
 	*x = LookupAnswer{}
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3893,7 +3985,7 @@ func (x *LookupAnswer) String() string {
 func (*LookupAnswer) ProtoMessage() {}
 
 func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[47]
+	mi := &file_messages_catalog_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3906,7 +3998,7 @@ func (x *LookupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LookupAnswer.ProtoReflect.Descriptor instead.
 func (*LookupAnswer) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{47}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LookupAnswer) GetKind() isLookupAnswer_Kind {
@@ -4099,7 +4191,7 @@ type FindExtents struct {
 
 func (x *FindExtents) Reset() {
 	*x = FindExtents{}
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4203,7 @@ func (x *FindExtents) String() string {
 func (*FindExtents) ProtoMessage() {}
 
 func (x *FindExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[48]
+	mi := &file_messages_catalog_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4216,7 @@ func (x *FindExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtents.ProtoReflect.Descriptor instead.
 func (*FindExtents) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{48}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FindExtents) GetHeader() *Header {
@@ -4167,7 +4259,7 @@ type FindExtentsReply struct {
 
 func (x *FindExtentsReply) Reset() {
 	*x = FindExtentsReply{}
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4179,7 +4271,7 @@ func (x *FindExtentsReply) String() string {
 func (*FindExtentsReply) ProtoMessage() {}
 
 func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[49]
+	mi := &file_messages_catalog_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4192,7 +4284,7 @@ func (x *FindExtentsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindExtentsReply.ProtoReflect.Descriptor instead.
 func (*FindExtentsReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{49}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FindExtentsReply) GetHeader() *Header {
@@ -4238,7 +4330,7 @@ type NamedExtent struct {
 
 func (x *NamedExtent) Reset() {
 	*x = NamedExtent{}
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4342,7 @@ func (x *NamedExtent) String() string {
 func (*NamedExtent) ProtoMessage() {}
 
 func (x *NamedExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[50]
+	mi := &file_messages_catalog_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4355,7 @@ func (x *NamedExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NamedExtent.ProtoReflect.Descriptor instead.
 func (*NamedExtent) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{50}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *NamedExtent) GetTenant() string {
@@ -4314,7 +4406,7 @@ type DescribeVolumes struct {
 
 func (x *DescribeVolumes) Reset() {
 	*x = DescribeVolumes{}
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4326,7 +4418,7 @@ func (x *DescribeVolumes) String() string {
 func (*DescribeVolumes) ProtoMessage() {}
 
 func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[51]
+	mi := &file_messages_catalog_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4339,7 +4431,7 @@ func (x *DescribeVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumes.ProtoReflect.Descriptor instead.
 func (*DescribeVolumes) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{51}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DescribeVolumes) GetHeader() *Header {
@@ -4369,15 +4461,16 @@ type DescribeVolumesReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Volumes       []*VolumeRow           `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Unchecked     bool                   `protobuf:"varint,4,opt,name=unchecked,proto3" json:"unchecked,omitempty"`
-	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`     // as in StatReply
-	Silent        []string               `protobuf:"bytes,6,rep,name=silent,proto3" json:"silent,omitempty"` // set by the gateway: workers whose capacity reports are overdue
+	Away          []string               `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`            // as in StatReply
+	Locations     []*NodeLocation        `protobuf:"bytes,20,rep,name=locations,proto3" json:"locations,omitempty"` // as in StatReply
+	Silent        []string               `protobuf:"bytes,6,rep,name=silent,proto3" json:"silent,omitempty"`        // set by the gateway: workers whose capacity reports are overdue
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DescribeVolumesReply) Reset() {
 	*x = DescribeVolumesReply{}
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4389,7 +4482,7 @@ func (x *DescribeVolumesReply) String() string {
 func (*DescribeVolumesReply) ProtoMessage() {}
 
 func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[52]
+	mi := &file_messages_catalog_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4402,7 +4495,7 @@ func (x *DescribeVolumesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeVolumesReply.ProtoReflect.Descriptor instead.
 func (*DescribeVolumesReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{52}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DescribeVolumesReply) GetHeader() *Header {
@@ -4440,6 +4533,13 @@ func (x *DescribeVolumesReply) GetAway() []string {
 	return nil
 }
 
+func (x *DescribeVolumesReply) GetLocations() []*NodeLocation {
+	if x != nil {
+		return x.Locations
+	}
+	return nil
+}
+
 func (x *DescribeVolumesReply) GetSilent() []string {
 	if x != nil {
 		return x.Silent
@@ -4463,7 +4563,7 @@ type FindAffected struct {
 
 func (x *FindAffected) Reset() {
 	*x = FindAffected{}
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4475,7 +4575,7 @@ func (x *FindAffected) String() string {
 func (*FindAffected) ProtoMessage() {}
 
 func (x *FindAffected) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[53]
+	mi := &file_messages_catalog_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4488,7 +4588,7 @@ func (x *FindAffected) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffected.ProtoReflect.Descriptor instead.
 func (*FindAffected) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{53}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FindAffected) GetHeader() *Header {
@@ -4540,7 +4640,7 @@ type FindAffectedReply struct {
 
 func (x *FindAffectedReply) Reset() {
 	*x = FindAffectedReply{}
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4552,7 +4652,7 @@ func (x *FindAffectedReply) String() string {
 func (*FindAffectedReply) ProtoMessage() {}
 
 func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[54]
+	mi := &file_messages_catalog_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4565,7 +4665,7 @@ func (x *FindAffectedReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindAffectedReply.ProtoReflect.Descriptor instead.
 func (*FindAffectedReply) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{54}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FindAffectedReply) GetHeader() *Header {
@@ -4626,7 +4726,7 @@ type AffectedFile struct {
 
 func (x *AffectedFile) Reset() {
 	*x = AffectedFile{}
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +4738,7 @@ func (x *AffectedFile) String() string {
 func (*AffectedFile) ProtoMessage() {}
 
 func (x *AffectedFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[55]
+	mi := &file_messages_catalog_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +4751,7 @@ func (x *AffectedFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffectedFile.ProtoReflect.Descriptor instead.
 func (*AffectedFile) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{55}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AffectedFile) GetTenant() string {
@@ -4722,7 +4822,7 @@ type VolumeTotals_Class struct {
 
 func (x *VolumeTotals_Class) Reset() {
 	*x = VolumeTotals_Class{}
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4734,7 +4834,7 @@ func (x *VolumeTotals_Class) String() string {
 func (*VolumeTotals_Class) ProtoMessage() {}
 
 func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_catalog_proto_msgTypes[56]
+	mi := &file_messages_catalog_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4747,7 +4847,7 @@ func (x *VolumeTotals_Class) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTotals_Class.ProtoReflect.Descriptor instead.
 func (*VolumeTotals_Class) Descriptor() ([]byte, []int) {
-	return file_messages_catalog_proto_rawDescGZIP(), []int{13, 0}
+	return file_messages_catalog_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *VolumeTotals_Class) GetTier() uint32 {
@@ -4791,7 +4891,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fwith_volumes\x18\x04 \x01(\bR\vwithVolumes\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x05 \x01(\x04R\tversionId\x12\x17\n" +
-	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xbb\x03\n" +
+	"\atier_of\x18\x06 \x01(\tR\x06tierOf\"\xf3\x03\n" +
 	"\tStatReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -4806,7 +4906,13 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\rcopies_wanted\x18\n" +
 	" \x01(\rR\fcopiesWanted\x12\x12\n" +
 	"\x04away\x18\v \x03(\tR\x04away\x12\x17\n" +
-	"\atier_of\x18\f \x01(\rR\x06tierOf\"\xb5\x01\n" +
+	"\atier_of\x18\f \x01(\rR\x06tierOf\x126\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"Z\n" +
+	"\fNodeLocation\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
+	"\x04rack\x18\x03 \x01(\tR\x04rack\x12\x0e\n" +
+	"\x02dc\x18\x04 \x01(\tR\x02dc\"\xb5\x01\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -4814,14 +4920,15 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x06 \x01(\x04R\tversionId\"\xf9\x01\n" +
+	"version_id\x18\x06 \x01(\x04R\tversionId\"\xb1\x02\n" +
 	"\x11ReadManifestReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
 	"\aextents\x18\x03 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x06 \x03(\tR\x04away\"\xe4\x04\n" +
+	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xe4\x04\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4880,13 +4987,14 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x03ref\x18\x02 \x01(\v2\x13.tiercel.v1.LinkRefR\x03ref\x12+\n" +
 	"\x05query\x18\x03 \x01(\v2\x15.tiercel.v1.LinkQueryR\x05query\x12\x1b\n" +
-	"\tas_master\x18\x04 \x01(\bR\basMaster\"\xd3\x01\n" +
+	"\tas_master\x18\x04 \x01(\bR\basMaster\"\x8b\x02\n" +
 	"\rReadLinkReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12(\n" +
 	"\x04page\x18\x03 \x01(\v2\x14.tiercel.v1.LinkPageR\x04page\x12/\n" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\"\xa0\x01\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\x126\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xa0\x01\n" +
 	"\rClusterStatus\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x123\n" +
 	"\x06select\x18\x03 \x01(\v2\x1b.tiercel.v1.VolumeSelectionR\x06select\x12.\n" +
@@ -5153,13 +5261,14 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x0fDescribeVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12'\n" +
-	"\x03pin\x18\x03 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"\xe6\x01\n" +
+	"\x03pin\x18\x03 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"\x9e\x02\n" +
 	"\x14DescribeVolumesReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12/\n" +
 	"\avolumes\x18\x03 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x04 \x01(\bR\tunchecked\x12\x12\n" +
-	"\x04away\x18\x05 \x03(\tR\x04away\x12\x16\n" +
+	"\x04away\x18\x05 \x03(\tR\x04away\x126\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\x12\x16\n" +
 	"\x06silent\x18\x06 \x03(\tR\x06silent\"\x92\x01\n" +
 	"\fFindAffected\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
@@ -5203,223 +5312,228 @@ func file_messages_catalog_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_catalog_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_messages_catalog_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_messages_catalog_proto_goTypes = []any{
 	(ContentState)(0),            // 0: tiercel.v1.ContentState
 	(List_Of)(0),                 // 1: tiercel.v1.List.Of
 	(*Stat)(nil),                 // 2: tiercel.v1.Stat
 	(*StatReply)(nil),            // 3: tiercel.v1.StatReply
-	(*ReadManifest)(nil),         // 4: tiercel.v1.ReadManifest
-	(*ReadManifestReply)(nil),    // 5: tiercel.v1.ReadManifestReply
-	(*List)(nil),                 // 6: tiercel.v1.List
-	(*ListReply)(nil),            // 7: tiercel.v1.ListReply
-	(*ListedFile)(nil),           // 8: tiercel.v1.ListedFile
-	(*ReadLink)(nil),             // 9: tiercel.v1.ReadLink
-	(*ReadLinkReply)(nil),        // 10: tiercel.v1.ReadLinkReply
-	(*ClusterStatus)(nil),        // 11: tiercel.v1.ClusterStatus
-	(*VolumeSelection)(nil),      // 12: tiercel.v1.VolumeSelection
-	(*VolumeCursor)(nil),         // 13: tiercel.v1.VolumeCursor
-	(*VolumeChanges)(nil),        // 14: tiercel.v1.VolumeChanges
-	(*VolumeTotals)(nil),         // 15: tiercel.v1.VolumeTotals
-	(*ClusterStatusReply)(nil),   // 16: tiercel.v1.ClusterStatusReply
-	(*TierUse)(nil),              // 17: tiercel.v1.TierUse
-	(*UsageDifference)(nil),      // 18: tiercel.v1.UsageDifference
-	(*QuotaStand)(nil),           // 19: tiercel.v1.QuotaStand
-	(*QuotaQuestion)(nil),        // 20: tiercel.v1.QuotaQuestion
-	(*QuotaStandReply)(nil),      // 21: tiercel.v1.QuotaStandReply
-	(*QuotaAnswer)(nil),          // 22: tiercel.v1.QuotaAnswer
-	(*StagedUpload)(nil),         // 23: tiercel.v1.StagedUpload
-	(*ListTenants)(nil),          // 24: tiercel.v1.ListTenants
-	(*ListTenantsReply)(nil),     // 25: tiercel.v1.ListTenantsReply
-	(*NamedTenant)(nil),          // 26: tiercel.v1.NamedTenant
-	(*SurveyUsage)(nil),          // 27: tiercel.v1.SurveyUsage
-	(*SurveyUsageReply)(nil),     // 28: tiercel.v1.SurveyUsageReply
-	(*ApplyEntries)(nil),         // 29: tiercel.v1.ApplyEntries
-	(*LogEntry)(nil),             // 30: tiercel.v1.LogEntry
-	(*EntriesApplied)(nil),       // 31: tiercel.v1.EntriesApplied
-	(*CommandsApplied)(nil),      // 32: tiercel.v1.CommandsApplied
-	(*CatalogLoaded)(nil),        // 33: tiercel.v1.CatalogLoaded
-	(*RebuildIndex)(nil),         // 34: tiercel.v1.RebuildIndex
-	(*IndexState)(nil),           // 35: tiercel.v1.IndexState
-	(*AttachCatalog)(nil),        // 36: tiercel.v1.AttachCatalog
-	(*TakeSnapshot)(nil),         // 37: tiercel.v1.TakeSnapshot
-	(*HurrySnapshot)(nil),        // 38: tiercel.v1.HurrySnapshot
-	(*SnapshotAdvanced)(nil),     // 39: tiercel.v1.SnapshotAdvanced
-	(*SnapshotTaken)(nil),        // 40: tiercel.v1.SnapshotTaken
-	(*FetchSnapshot)(nil),        // 41: tiercel.v1.FetchSnapshot
-	(*FetchSnapshotReply)(nil),   // 42: tiercel.v1.FetchSnapshotReply
-	(*InstallSnapshot)(nil),      // 43: tiercel.v1.InstallSnapshot
-	(*SnapshotInstalled)(nil),    // 44: tiercel.v1.SnapshotInstalled
-	(*SnapshotRefused)(nil),      // 45: tiercel.v1.SnapshotRefused
-	(*Lookup)(nil),               // 46: tiercel.v1.Lookup
-	(*LookupItem)(nil),           // 47: tiercel.v1.LookupItem
-	(*LookupReply)(nil),          // 48: tiercel.v1.LookupReply
-	(*LookupAnswer)(nil),         // 49: tiercel.v1.LookupAnswer
-	(*FindExtents)(nil),          // 50: tiercel.v1.FindExtents
-	(*FindExtentsReply)(nil),     // 51: tiercel.v1.FindExtentsReply
-	(*NamedExtent)(nil),          // 52: tiercel.v1.NamedExtent
-	(*DescribeVolumes)(nil),      // 53: tiercel.v1.DescribeVolumes
-	(*DescribeVolumesReply)(nil), // 54: tiercel.v1.DescribeVolumesReply
-	(*FindAffected)(nil),         // 55: tiercel.v1.FindAffected
-	(*FindAffectedReply)(nil),    // 56: tiercel.v1.FindAffectedReply
-	(*AffectedFile)(nil),         // 57: tiercel.v1.AffectedFile
-	(*VolumeTotals_Class)(nil),   // 58: tiercel.v1.VolumeTotals.Class
-	(*Header)(nil),               // 59: tiercel.v1.Header
-	(*Error)(nil),                // 60: tiercel.v1.Error
-	(*FileRow)(nil),              // 61: tiercel.v1.FileRow
-	(*VolumeRow)(nil),            // 62: tiercel.v1.VolumeRow
-	(*Extent)(nil),               // 63: tiercel.v1.Extent
-	(*SetLifecycle)(nil),         // 64: tiercel.v1.SetLifecycle
-	(*VersioningRow)(nil),        // 65: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 66: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 67: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 68: tiercel.v1.DueMove
-	(*Release)(nil),              // 69: tiercel.v1.Release
-	(*LinkRef)(nil),              // 70: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 71: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 72: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 73: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),           // 74: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 75: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 76: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 77: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 78: tiercel.v1.Warning
-	(*EventPage)(nil),            // 79: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 80: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 81: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 82: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 83: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 84: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 85: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 86: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 87: tiercel.v1.ReaderPin
+	(*NodeLocation)(nil),         // 4: tiercel.v1.NodeLocation
+	(*ReadManifest)(nil),         // 5: tiercel.v1.ReadManifest
+	(*ReadManifestReply)(nil),    // 6: tiercel.v1.ReadManifestReply
+	(*List)(nil),                 // 7: tiercel.v1.List
+	(*ListReply)(nil),            // 8: tiercel.v1.ListReply
+	(*ListedFile)(nil),           // 9: tiercel.v1.ListedFile
+	(*ReadLink)(nil),             // 10: tiercel.v1.ReadLink
+	(*ReadLinkReply)(nil),        // 11: tiercel.v1.ReadLinkReply
+	(*ClusterStatus)(nil),        // 12: tiercel.v1.ClusterStatus
+	(*VolumeSelection)(nil),      // 13: tiercel.v1.VolumeSelection
+	(*VolumeCursor)(nil),         // 14: tiercel.v1.VolumeCursor
+	(*VolumeChanges)(nil),        // 15: tiercel.v1.VolumeChanges
+	(*VolumeTotals)(nil),         // 16: tiercel.v1.VolumeTotals
+	(*ClusterStatusReply)(nil),   // 17: tiercel.v1.ClusterStatusReply
+	(*TierUse)(nil),              // 18: tiercel.v1.TierUse
+	(*UsageDifference)(nil),      // 19: tiercel.v1.UsageDifference
+	(*QuotaStand)(nil),           // 20: tiercel.v1.QuotaStand
+	(*QuotaQuestion)(nil),        // 21: tiercel.v1.QuotaQuestion
+	(*QuotaStandReply)(nil),      // 22: tiercel.v1.QuotaStandReply
+	(*QuotaAnswer)(nil),          // 23: tiercel.v1.QuotaAnswer
+	(*StagedUpload)(nil),         // 24: tiercel.v1.StagedUpload
+	(*ListTenants)(nil),          // 25: tiercel.v1.ListTenants
+	(*ListTenantsReply)(nil),     // 26: tiercel.v1.ListTenantsReply
+	(*NamedTenant)(nil),          // 27: tiercel.v1.NamedTenant
+	(*SurveyUsage)(nil),          // 28: tiercel.v1.SurveyUsage
+	(*SurveyUsageReply)(nil),     // 29: tiercel.v1.SurveyUsageReply
+	(*ApplyEntries)(nil),         // 30: tiercel.v1.ApplyEntries
+	(*LogEntry)(nil),             // 31: tiercel.v1.LogEntry
+	(*EntriesApplied)(nil),       // 32: tiercel.v1.EntriesApplied
+	(*CommandsApplied)(nil),      // 33: tiercel.v1.CommandsApplied
+	(*CatalogLoaded)(nil),        // 34: tiercel.v1.CatalogLoaded
+	(*RebuildIndex)(nil),         // 35: tiercel.v1.RebuildIndex
+	(*IndexState)(nil),           // 36: tiercel.v1.IndexState
+	(*AttachCatalog)(nil),        // 37: tiercel.v1.AttachCatalog
+	(*TakeSnapshot)(nil),         // 38: tiercel.v1.TakeSnapshot
+	(*HurrySnapshot)(nil),        // 39: tiercel.v1.HurrySnapshot
+	(*SnapshotAdvanced)(nil),     // 40: tiercel.v1.SnapshotAdvanced
+	(*SnapshotTaken)(nil),        // 41: tiercel.v1.SnapshotTaken
+	(*FetchSnapshot)(nil),        // 42: tiercel.v1.FetchSnapshot
+	(*FetchSnapshotReply)(nil),   // 43: tiercel.v1.FetchSnapshotReply
+	(*InstallSnapshot)(nil),      // 44: tiercel.v1.InstallSnapshot
+	(*SnapshotInstalled)(nil),    // 45: tiercel.v1.SnapshotInstalled
+	(*SnapshotRefused)(nil),      // 46: tiercel.v1.SnapshotRefused
+	(*Lookup)(nil),               // 47: tiercel.v1.Lookup
+	(*LookupItem)(nil),           // 48: tiercel.v1.LookupItem
+	(*LookupReply)(nil),          // 49: tiercel.v1.LookupReply
+	(*LookupAnswer)(nil),         // 50: tiercel.v1.LookupAnswer
+	(*FindExtents)(nil),          // 51: tiercel.v1.FindExtents
+	(*FindExtentsReply)(nil),     // 52: tiercel.v1.FindExtentsReply
+	(*NamedExtent)(nil),          // 53: tiercel.v1.NamedExtent
+	(*DescribeVolumes)(nil),      // 54: tiercel.v1.DescribeVolumes
+	(*DescribeVolumesReply)(nil), // 55: tiercel.v1.DescribeVolumesReply
+	(*FindAffected)(nil),         // 56: tiercel.v1.FindAffected
+	(*FindAffectedReply)(nil),    // 57: tiercel.v1.FindAffectedReply
+	(*AffectedFile)(nil),         // 58: tiercel.v1.AffectedFile
+	(*VolumeTotals_Class)(nil),   // 59: tiercel.v1.VolumeTotals.Class
+	(*Header)(nil),               // 60: tiercel.v1.Header
+	(*Error)(nil),                // 61: tiercel.v1.Error
+	(*FileRow)(nil),              // 62: tiercel.v1.FileRow
+	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
+	(*Extent)(nil),               // 64: tiercel.v1.Extent
+	(*SetLifecycle)(nil),         // 65: tiercel.v1.SetLifecycle
+	(*VersioningRow)(nil),        // 66: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),        // 67: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),      // 68: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),              // 69: tiercel.v1.DueMove
+	(*Release)(nil),              // 70: tiercel.v1.Release
+	(*LinkRef)(nil),              // 71: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 72: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 73: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 74: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),           // 75: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 76: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 77: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 78: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 79: tiercel.v1.Warning
+	(*EventPage)(nil),            // 80: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 81: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 82: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 83: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 84: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 85: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 86: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 87: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 88: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
-	59,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
-	59,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
-	60,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
-	61,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
-	62,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
-	59,  // 5: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	59,  // 6: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	60,  // 7: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	63,  // 8: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	62,  // 9: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	59,  // 10: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 11: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	64,  // 12: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	59,  // 13: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	60,  // 14: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	8,   // 15: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	65,  // 16: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	66,  // 17: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	67,  // 18: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	68,  // 19: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	69,  // 20: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	61,  // 21: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	59,  // 22: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	70,  // 23: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	71,  // 24: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	59,  // 25: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	60,  // 26: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	72,  // 27: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	62,  // 28: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	59,  // 29: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	12,  // 30: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	73,  // 31: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	13,  // 32: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	13,  // 33: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	58,  // 34: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	59,  // 35: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	60,  // 36: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	74,  // 37: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	75,  // 38: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	62,  // 39: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	76,  // 40: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	77,  // 41: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	78,  // 42: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	79,  // 43: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	80,  // 44: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	17,  // 45: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	15,  // 46: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	14,  // 47: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	81,  // 48: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	82,  // 49: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	83,  // 50: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	84,  // 51: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	59,  // 52: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	20,  // 53: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	59,  // 54: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	60,  // 55: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	22,  // 56: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	23,  // 57: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	59,  // 58: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	59,  // 59: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	60,  // 60: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	26,  // 61: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	75,  // 62: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	59,  // 63: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	59,  // 64: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	60,  // 65: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	18,  // 66: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	30,  // 67: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	85,  // 68: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	86,  // 69: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	85,  // 70: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	60,  // 71: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	59,  // 72: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	59,  // 73: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	60,  // 74: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	60,  // 75: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	60,  // 76: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	59,  // 77: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	47,  // 78: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	74,  // 79: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 80: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	4,   // 81: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	6,   // 82: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	11,  // 83: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	50,  // 84: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	53,  // 85: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	19,  // 86: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	24,  // 87: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	27,  // 88: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	55,  // 89: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	9,   // 90: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	59,  // 91: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	49,  // 92: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 93: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	5,   // 94: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	7,   // 95: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	16,  // 96: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	51,  // 97: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	54,  // 98: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	21,  // 99: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	25,  // 100: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	28,  // 101: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	56,  // 102: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	10,  // 103: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	59,  // 104: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	59,  // 105: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	60,  // 106: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	52,  // 107: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	63,  // 108: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	59,  // 109: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	87,  // 110: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	59,  // 111: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	60,  // 112: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	62,  // 113: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	59,  // 114: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	59,  // 115: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	60,  // 116: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	57,  // 117: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 118: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 119: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	120, // [120:120] is the sub-list for method output_type
-	120, // [120:120] is the sub-list for method input_type
-	120, // [120:120] is the sub-list for extension type_name
-	120, // [120:120] is the sub-list for extension extendee
-	0,   // [0:120] is the sub-list for field type_name
+	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
+	60,  // 1: tiercel.v1.StatReply.header:type_name -> tiercel.v1.Header
+	61,  // 2: tiercel.v1.StatReply.error:type_name -> tiercel.v1.Error
+	62,  // 3: tiercel.v1.StatReply.row:type_name -> tiercel.v1.FileRow
+	63,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
+	60,  // 7: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	61,  // 8: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	64,  // 9: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	63,  // 10: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 11: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 12: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 13: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	65,  // 14: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	60,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	61,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	9,   // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	66,  // 18: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	67,  // 19: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	68,  // 20: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	69,  // 21: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	70,  // 22: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	62,  // 23: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60,  // 24: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	71,  // 25: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	72,  // 26: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 27: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 28: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	73,  // 29: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 30: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 31: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 32: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	13,  // 33: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	74,  // 34: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	14,  // 35: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	14,  // 36: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	59,  // 37: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	60,  // 38: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 39: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	75,  // 40: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	76,  // 41: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 42: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	77,  // 43: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	78,  // 44: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	79,  // 45: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	80,  // 46: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	81,  // 47: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	18,  // 48: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	16,  // 49: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	15,  // 50: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	82,  // 51: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	83,  // 52: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	84,  // 53: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	85,  // 54: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 55: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	21,  // 56: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	60,  // 57: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 58: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	23,  // 59: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	24,  // 60: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 61: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 62: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 63: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	27,  // 64: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	76,  // 65: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 66: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 67: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 68: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	19,  // 69: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	31,  // 70: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	86,  // 71: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	87,  // 72: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	86,  // 73: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 74: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 75: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 76: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 77: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 78: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 79: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 80: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	48,  // 81: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	75,  // 82: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 83: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 84: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 85: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	12,  // 86: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	51,  // 87: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	54,  // 88: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	20,  // 89: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	25,  // 90: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	28,  // 91: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	56,  // 92: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	10,  // 93: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	60,  // 94: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	50,  // 95: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 96: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 97: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 98: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	17,  // 99: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	52,  // 100: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	55,  // 101: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	22,  // 102: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	26,  // 103: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	29,  // 104: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	57,  // 105: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	11,  // 106: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	60,  // 107: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 108: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 109: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	53,  // 110: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	64,  // 111: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 112: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	88,  // 113: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 114: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 115: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 116: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 117: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 118: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 119: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 120: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	58,  // 121: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 122: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 123: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5440,7 +5554,7 @@ func file_messages_catalog_proto_init() {
 	file_messages_space_proto_init()
 	file_messages_watch_proto_init()
 	file_messages_worker_proto_init()
-	file_messages_catalog_proto_msgTypes[45].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[46].OneofWrappers = []any{
 		(*LookupItem_Stat)(nil),
 		(*LookupItem_Manifest)(nil),
 		(*LookupItem_List)(nil),
@@ -5453,7 +5567,7 @@ func file_messages_catalog_proto_init() {
 		(*LookupItem_FindAffected)(nil),
 		(*LookupItem_Link)(nil),
 	}
-	file_messages_catalog_proto_msgTypes[47].OneofWrappers = []any{
+	file_messages_catalog_proto_msgTypes[48].OneofWrappers = []any{
 		(*LookupAnswer_Stat)(nil),
 		(*LookupAnswer_Manifest)(nil),
 		(*LookupAnswer_List)(nil),
@@ -5472,7 +5586,7 @@ func file_messages_catalog_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_catalog_proto_rawDesc), len(file_messages_catalog_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

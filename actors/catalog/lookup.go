@@ -139,7 +139,7 @@ func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages
 	volumes := files{c.cat}.volumesOf(extents)
 	return &messages.ReadLinkReply{
 		Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err), Page: page, Volumes: volumes,
-		Away: files{c.cat}.away(volumes),
+		Away: files{c.cat}.away(volumes), Locations: files{c.cat}.locations(volumes),
 	}
 }
 
@@ -167,7 +167,7 @@ func (c *Catalog) describeVolumes(m *messages.DescribeVolumes) *messages.Describ
 			reply.Volumes = append(reply.Volumes, row)
 		}
 	}
-	reply.Away = files{c.cat}.away(reply.Volumes)
+	reply.Away, reply.Locations = files{c.cat}.away(reply.Volumes), files{c.cat}.locations(reply.Volumes)
 	return reply
 }
 

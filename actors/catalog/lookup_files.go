@@ -91,7 +91,7 @@ func (c files) stat(m *messages.Stat) *messages.StatReply {
 			extents = c.cat.Manifest(row.Manifest, 0, int(row.ManifestExtents))
 		}
 		reply.Volumes = c.volumesOf(extents)
-		reply.Away = c.away(reply.Volumes)
+		reply.Away, reply.Locations = c.away(reply.Volumes), c.locations(reply.Volumes)
 	}
 	cluster := c.cat.Cluster()
 	reply.EpochGeneration, reply.EpochTerm = cluster.GetGeneration(), cluster.GetTerm()
@@ -161,6 +161,21 @@ func (c files) away(rows []*messages.VolumeRow) (nodes []string) {
 	return nodes
 }
 
+// locations returns where the members of the volumes are, so that readers can prefer the nearest.
+func (c files) locations(rows []*messages.VolumeRow) []*messages.NodeLocation {
+	all := make([]*messages.NodeLocation, 0, 4)
+	seen := make(map[string]bool, 4)
+	for _, row := range rows {
+		for _, m := range row.Members {
+			if w, ok := c.cat.Worker(m.Node); ok && !seen[m.Node] {
+				seen[m.Node] = true
+				all = append(all, &messages.NodeLocation{Node: m.Node, Host: w.Host, Rack: w.Rack, Dc: w.Dc})
+			}
+		}
+	}
+	return all
+}
+
 func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
@@ -172,6 +187,6 @@ func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 	}
 	reply.Extents = c.cat.Manifest(row.Manifest, m.First, manifestPage)
 	reply.Volumes = c.volumesOf(reply.Extents)
-	reply.Away = c.away(reply.Volumes)
+	reply.Away, reply.Locations = c.away(reply.Volumes), c.locations(reply.Volumes)
 	return reply
 }

@@ -14,6 +14,7 @@ import (
 	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 	"tiercel/internal/edge"
+	"tiercel/internal/edge/fetch"
 	"tiercel/internal/links"
 	"tiercel/internal/recovery"
 	"tiercel/messages"
@@ -121,7 +122,7 @@ func (s *site) newNode(h *host, rt runtime.Runtime, stepTimeout time.Duration) (
 	// Without Node the edge reads local copies through the worker, too, and not on a goroutine with a real timer.
 	n.edge = edge.New(edge.Config{
 		Asker: c, Gateway: rt.Local(gatewayPath), Volumes: h.data.Volumes, BodyCredit: 64 << 20,
-		StepTimeout: stepTimeout, Now: c.Now,
+		StepTimeout: stepTimeout, Now: c.Now, Reads: fetch.Config{Env: fetchEnv{c}},
 		Worker: func(node model.NodeID) *actor.PID { return rt.Peer(node, messages.WorkerPath) },
 	})
 	n.links = links.New(links.Config{

@@ -18,6 +18,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/internal/edge"
+	"tiercel/internal/edge/fetch"
 	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
@@ -45,6 +46,13 @@ func (a asker) Ask(_ context.Context, to *actor.PID, msg messages.Headed) (proto
 	return reply, nil
 }
 
+// As a fetch.Env, an asker completes each request before the next one begins, so nothing waits or is hedged.
+
+func (a asker) Now() time.Time                            { return a.probe.rt.Now() }
+func (asker) Go(f func())                                 { f() }
+func (asker) After(time.Duration, func())                 {}
+func (asker) Wait(context.Context, <-chan struct{}) error { return nil }
+
 // edgeOf is the interface that the process of a host has to its own actors; once in a life of it.
 func (p *probe) edgeOf(h *host) *edge.Client {
 	q := *p
@@ -54,6 +62,7 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 		Asker: asker{in}, Gateway: in.rt.Local(messages.GatewayPath), Volumes: h.data.Volumes, Node: string(h.name),
 		Worker:     func(n model.NodeID) *actor.PID { return in.rt.Peer(n, messages.WorkerPath) },
 		BodyCredit: 64 << 20, StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" },
+		Reads: fetch.Config{Env: asker{in}},
 	})
 }
 

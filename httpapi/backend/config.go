@@ -85,8 +85,8 @@ type Config struct {
 	// Crowded reports whether requests wait for memory that others hold; nil: never.
 	Crowded func() bool
 	// RequestTimeout is how long the gateway may take: in all for small
-	// requests, beyond the time its body may take for a PUT, and per piece of a
-	// streamed response. Default 60 s.
+	// requests, and beyond the time its body may take for a PUT. The content of a
+	// streamed response has no deadline. Default 60 s.
 	RequestTimeout time.Duration
 	// LingerTimeout is how long the server waits for more data from a refused client before it closes the connection.
 	// Some clients read the refusal only after sending their whole body. Default 10 s.

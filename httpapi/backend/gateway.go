@@ -2,6 +2,7 @@ package backend
 
 import (
 	"context"
+	"io"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/releases"
@@ -33,8 +34,9 @@ type Gateway interface {
 	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
 	// Pin keeps extents readable where they are; not_found if some may be gone already.
 	Pin(ctx context.Context, kind messages.PinKind, tenant, path string, extents []*messages.Extent) (model.Pin, error)
-	// Remote reports whether e has to be read from other nodes.
-	Remote(e *messages.Extent) bool
+	// OpenExtents returns a reader of the bytes [from, to) of a file, which reads ahead until it is closed. Its reads
+	// wait for as long as the content makes progress, and fail like ReadExtent.
+	OpenExtents(ctx context.Context, extents []*messages.Extent, from, to uint64) io.ReadCloser
 	// Delete removes a file if cond holds; a nil cond always does.
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	// List returns one page in byte order.

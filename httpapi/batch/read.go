@@ -293,7 +293,7 @@ func (st *tarStream) entry(f foundRow) error {
 	}
 	for tries := 1; f.err == nil; tries++ {
 		st.src.Close(st.base)
-		st.src = &files.Source{Gateway: st.s.Gateway, Tenant: st.tenant, Path: f.path, Row: f.stat.Row, Streams: true}
+		st.src = &files.Source{Gateway: st.s.Gateway, Tenant: st.tenant, Path: f.path, Row: f.stat.Row, Stream: st.base}
 		if st.at, st.end, f.err = cutRange(wanted, int64(f.stat.Row.SizeBytes)); st.at < st.end {
 			first, f.err = st.read(st.src, st.at, st.end)
 		}

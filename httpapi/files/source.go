@@ -3,10 +3,11 @@ package files
 import (
 	"context"
 	"errors"
+	"io"
+	"slices"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/backend"
-	"tiercel/httpapi/parse"
 	"tiercel/messages"
 )
 
@@ -16,10 +17,12 @@ type Source struct {
 	Tenant, Path string
 	Row          *messages.FileRow
 	extents      []*messages.Extent // nil: not resolved yet
-	// Streams is set for a response that is sent in pieces. Its first read pins the content, unless it is the only one.
-	// ranges tells that other ranges follow that of the first read.
-	Streams, ranges bool
-	pin             model.Pin // nil: it has none
+	// Stream is the context of a response that is sent in pieces, or nil. Its content is read ahead and has no deadline.
+	// Its first read pins the content, unless it is the only one. Each range must be read in order and to its end.
+	Stream  context.Context
+	ranges  bool          // other ranges follow that of the first read
+	content io.ReadCloser // the rest of the current range; nil: not open
+	pin     model.Pin     // nil: it has none
 
 	at    int   // the extent that the last read was in
 	start int64 // where its content begins in the file
@@ -104,6 +107,9 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 	if err := f.keep(ctx, end < to-f.start); err != nil {
 		return dst, err
 	}
+	if f.Stream != nil {
+		return f.readStream(offset, to, int(end-from), dst)
+	}
 	before := len(dst)
 	out, err := f.Gateway.ReadExtent(ctx, e, uint64(from), uint64(end), dst)
 	if err != nil {
@@ -116,32 +122,55 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 	return out, nil
 }
 
+// readStream appends the next n bytes of the range [offset, to) to dst.
+func (f *Source) readStream(offset, to int64, n int, dst []byte) ([]byte, error) {
+	if f.content == nil {
+		f.content = f.Gateway.OpenExtents(f.Stream, f.extents, uint64(offset), uint64(to))
+	}
+	out := slices.Grow(dst, n)[:len(dst)+n]
+	if _, err := io.ReadFull(f.content, out[len(dst):]); err != nil {
+		f.closeContent()
+		return dst, err
+	}
+	if offset+int64(n) == to {
+		f.closeContent()
+	}
+	return out, nil
+}
+
+func (f *Source) closeContent() {
+	if f.content != nil {
+		_ = f.content.Close() // it only cancels the read-ahead
+		f.content = nil
+	}
+}
+
 // keep pins the content before the first of several reads, and renews the pin for the others.
 func (f *Source) keep(ctx context.Context, more bool) (err error) {
 	if f.pin != nil {
 		f.pin.Renew(ctx)
-	} else if f.Streams && (more || f.ranges) {
+	} else if f.Stream != nil && (more || f.ranges) {
 		f.pin, err = f.Gateway.Pin(ctx, messages.PinKind_PIN_DOWNLOAD, f.Tenant, f.Path, f.extents)
 	}
 	return err
 }
 
-// Close ends the pin. The source may be nil.
+// Close ends the read-ahead and the pin. The source may be nil.
 func (f *Source) Close(ctx context.Context) {
-	if f != nil && f.pin != nil {
+	if f == nil {
+		return
+	}
+	f.closeContent()
+	if f.pin != nil {
 		f.pin.Release(ctx, 0)
 	}
 }
 
 // readAll appends the whole content to dst.
 func (f *Source) readAll(ctx context.Context, dst []byte) ([]byte, error) {
-	return f.readSpan(ctx, parse.Span{From: 0, To: int64(f.Row.SizeBytes)}, dst)
-}
-
-// readSpan appends a range of the content to dst.
-func (f *Source) readSpan(ctx context.Context, s parse.Span, dst []byte) ([]byte, error) {
-	for offset := s.From; offset < s.To; {
-		out, err := f.Read(ctx, offset, s.To, s.Bytes(), dst)
+	size := int64(f.Row.SizeBytes)
+	for offset := int64(0); offset < size; {
+		out, err := f.Read(ctx, offset, size, size, dst)
 		if err != nil {
 			return dst, err
 		}

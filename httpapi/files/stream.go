@@ -32,9 +32,8 @@ type stream struct {
 	segments []segment
 	first    []byte // the piece that was read ahead, to be sent after its head
 	buf      *[]byte
-	ahead    []*fetch // the next pieces of the first segment, in order
-	rest     []byte   // of the chunk that Read is in
-	left     int64    // bytes of the response still to come
+	rest     []byte // of the chunk that Read is in
+	left     int64  // bytes of the response still to come
 
 	route  *request.Route
 	status int
@@ -62,7 +61,7 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 	for _, seg := range st.segments {
 		st.left += int64(len(seg.head)) + seg.Bytes()
 	}
-	st.status, st.src.Streams, st.src.ranges = status, true, len(spans) > 1
+	st.status, st.src.Stream, st.src.ranges = status, st.base, len(spans) > 1
 	st.buf = c.Env.TakePiece()
 	if err := st.readFirst(ctx); err != nil {
 		st.giveBack()
@@ -81,11 +80,8 @@ func sendStream(c *request.Call, ctx context.Context, src *Source, spans []parse
 	return nil
 }
 
-// giveBack returns the buffers and ends the pin.
+// giveBack returns the buffer and closes the source.
 func (st *stream) giveBack() {
-	for _, f := range st.ahead {
-		endFetch(st.s, f)
-	}
 	st.src.Close(st.base)
 	st.s.ReturnPiece(st.buf)
 	st.buf = nil
@@ -113,7 +109,7 @@ func (st *stream) next() ([]byte, error) {
 			seg.From += int64(len(piece))
 			return piece, nil
 		case seg.From < seg.To:
-			piece, err := st.readPiece(seg.Span)
+			piece, err := st.src.Read(st.base, seg.From, seg.To, int64(cap(*st.buf)), (*st.buf)[:0])
 			if err != nil {
 				return nil, err
 			}

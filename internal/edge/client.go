@@ -11,6 +11,7 @@ import (
 
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 	"tiercel/store/volume"
@@ -43,6 +44,9 @@ type Config struct {
 	StatDirectly func(*messages.Stat) *messages.StatReply
 	// Now is the clock by which pins are renewed; nil: time.Now.
 	Now func() time.Time
+	// Location is where this node is, and Reads limits its reads from other nodes.
+	Location *messages.NodeLocation
+	Reads    fetch.Config
 }
 
 // Client is safe for concurrent use.
@@ -50,6 +54,7 @@ type Client struct {
 	cfg      Config
 	credit   *bodyCredit
 	holders  holders
+	fetcher  *fetch.Fetcher
 	licensed licensed
 	local    localReads
 	pins     atomic.Uint64 // id of the newest
@@ -60,7 +65,9 @@ func New(cfg Config) *Client {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit)}
+	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit)}
+	c.fetcher = fetch.New(cfg.Reads, c.readFrom)
+	return c
 }
 
 // Ready reports whether the node can serve, and why not.
@@ -125,7 +132,10 @@ func (c *Client) stat(ctx context.Context, msg *messages.Stat) (r *messages.Stat
 	} else {
 		r, err = consult[*messages.StatReply](ctx, c, "stat", msg)
 	}
-	c.holders.learn(r.GetVolumes(), r.GetAway())
+	c.holders.learn(r)
+	if err == nil {
+		c.holders.generation.Store(r.EpochGeneration)
+	}
 	return r, err
 }
 

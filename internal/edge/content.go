@@ -26,6 +26,7 @@ func (c *Client) ReadAt(
 	if err != nil {
 		return err
 	}
+	defer r.Close()
 	r.pins = false
 	_, err = io.ReadFull(r, buf)
 	return err
@@ -51,8 +52,8 @@ type extentReader struct {
 	tenant, path string
 	version, id  uint64
 	extents      []*messages.Extent // all
-	next         int                // the one being read
-	at           uint64             // from the start of that one
+	content      io.ReadCloser      // of these extents; nil: not open
+	at           uint64             // offset in the file
 	left         uint64             // bytes still to read
 	pins         bool               // it has yet to pin its content
 	pin          model.Pin          // nil: it has none
@@ -60,18 +61,14 @@ type extentReader struct {
 
 // Read implements io.Reader.
 func (r *extentReader) Read(p []byte) (int, error) {
-	for r.next < len(r.extents) && r.at >= r.extents[r.next].BodyBytes {
-		r.next, r.at = r.next+1, r.at-r.extents[r.next].BodyBytes
-	}
-	if r.next == len(r.extents) || r.left == 0 {
+	if r.left == 0 {
 		return 0, io.EOF
 	}
-	n := min(r.extents[r.next].BodyBytes-r.at, uint64(len(p)), r.left)
-	err := r.read(p[:n])
+	n, err := r.read(p)
 	if model.CodeOf(err) == model.CodeNotFound {
 		// The volume was dropped: its content was moved, in the same extents.
 		if err = r.resolve(); err == nil {
-			err = r.read(p[:n])
+			n, err = r.read(p)
 			if model.CodeOf(err) == model.CodeNotFound {
 				err = model.Errorf(model.CodeUnavailable, "copy",
 					"the content of %s is being moved; try again: %w", r.path, err)
@@ -81,27 +78,44 @@ func (r *extentReader) Read(p []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	r.at, r.left = r.at+n, r.left-n
-	return int(n), nil
+	r.at, r.left = r.at+uint64(n), r.left-uint64(n)
+	return n, nil
 }
 
-// read fills p from the present extent, after it has pinned the content if more reads will follow.
-func (r *extentReader) read(p []byte) (err error) {
-	if r.pins && uint64(len(p)) < r.left {
-		r.pin, err = r.client.Pin(r.ctx, messages.PinKind_PIN_DOWNLOAD, r.tenant, r.path, r.extents[r.next:])
-		if r.pins = err != nil; err != nil {
-			return err
+// read reads from the present extent, after it has pinned the content if more reads will follow.
+func (r *extentReader) read(p []byte) (n int, err error) {
+	if r.pins {
+		at := cursor{rest: r.extents}
+		at.skip(r.at)
+		if min(uint64(len(p)), at.span(r.at+r.left)) < r.left {
+			r.pin, err = r.client.Pin(r.ctx, messages.PinKind_PIN_DOWNLOAD, r.tenant, r.path, at.rest)
+			if r.pins = err != nil; err != nil {
+				return 0, err
+			}
 		}
 	}
 	if r.pin != nil {
 		r.pin.Renew(r.ctx)
 	}
-	_, err = r.client.ReadExtent(r.ctx, r.extents[r.next], r.at, r.at+uint64(len(p)), p[:0])
-	return err
+	if r.content == nil {
+		r.content = r.client.OpenExtents(r.ctx, r.extents, r.at, r.at+r.left)
+	}
+	if n, err = r.content.Read(p); err != nil {
+		r.closeContent()
+	}
+	return n, err
 }
 
-// Close ends the pin.
+func (r *extentReader) closeContent() {
+	if r.content != nil {
+		_ = r.content.Close() // it never fails
+		r.content = nil
+	}
+}
+
+// Close ends the read-ahead and the pin.
 func (r *extentReader) Close() error {
+	r.closeContent()
 	if r.pin != nil {
 		r.pin.Release(r.ctx, 0)
 	}

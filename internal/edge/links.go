@@ -14,7 +14,7 @@ func (c *Client) ReadLink(
 	r, err := consult[*messages.ReadLinkReply](ctx, c, "read link", &messages.ReadLink{
 		Header: &messages.Header{CheckedOnly: true}, Ref: ref, Query: query, AsMaster: asMaster,
 	})
-	c.holders.learn(r.GetVolumes(), r.GetAway())
+	c.holders.learn(r)
 	return r.GetPage(), err
 }
 

@@ -4,259 +4,141 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
-	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 )
 
-// maxKnownVolumes limits how many volumes holders remembers.
-const maxKnownVolumes = 16384
-
-// holders remembers the members of the volumes that were in recent replies.
-type holders struct {
-	mu   sync.Mutex
-	rows map[uint64]held
-	away map[string]bool // nodes that were unreachable or gone in the newest reply about them
-	// silent has the nodes that did not answer a read, with the number of reads that still ask them last.
-	silent map[string]int
+// extentRead is a read of the bytes [from, to) of an extent.
+type extentRead struct {
+	extent        *messages.Extent
+	from, to      uint64
+	remote        *fetch.Reader // nil: it belongs to no sequential read
+	retry, direct bool          // see fetch.Source
 }
 
-// held is what a reader needs to know of a volume.
-type held struct {
-	from      *messages.VolumeRow
-	replicas  []string
-	checkLost []*messages.LostRange // content of which the catalog says that no copy exists
-}
-
-// learn stores volume rows and records which of their members are offline.
-func (h *holders) learn(rows []*messages.VolumeRow, away []string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.away == nil {
-		h.away = make(map[string]bool)
-	}
-	if h.rows == nil || len(h.rows)+len(rows) > maxKnownVolumes {
-		h.rows = make(map[uint64]held, len(rows)) // the next replies fill it again
-	}
-	for _, r := range rows {
-		for _, m := range r.Members {
-			if slices.Contains(away, m.Node) {
-				h.away[m.Node] = true
-			} else {
-				delete(h.away, m.Node)
-			}
-		}
-		if h.rows[r.Id].from == r {
-			continue // rows never change
-		}
-		nodes := make([]string, 0, len(r.Members))
-		for _, m := range r.Members { // verified copies first: they are known to be whole
-			if m.Verified {
-				nodes = append(nodes, m.Node)
-			}
-		}
-		for _, m := range r.Members {
-			if !m.Verified {
-				nodes = append(nodes, m.Node)
-			}
-		}
-		h.rows[r.Id] = held{from: r, replicas: nodes, checkLost: r.Lost}
-	}
-}
-
-func (h *holders) forget(volume uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	delete(h.rows, volume)
-}
-
-func (h *holders) isAway(node string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.away[node]
-}
-
-// silentReads is how many reads ask a member last after it did not answer. Minutes pass until it counts as away.
-const silentReads = 256
-
-func (h *holders) wasSilent(node string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.silent == nil {
-		h.silent = make(map[string]int)
-	}
-	h.silent[node] = silentReads
-}
-
-// stripeBytes is how much of an extent is read from one member before the next member is used.
-const stripeBytes = 1 << 20
-
-// order returns the order in which a read that begins at byte from of an extent asks the nodes.
-func (h *holders) order(nodes []string, from uint64) []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var first, last []string
-	for i := range nodes {
-		node := nodes[(i+int(from/stripeBytes))%len(nodes)]
-		if h.silent[node] > 0 {
-			h.silent[node]--
-			last = append(last, node)
-		} else {
-			first = append(first, node)
-		}
-	}
-	return append(first, last...)
-}
-
-// Remote reports whether an extent has to be read from other nodes.
-func (c *Client) Remote(e *messages.Extent) bool {
-	members := c.holders.of(e.Volume).replicas
-	return len(members) > 0 && !slices.Contains(members, c.cfg.Node)
-}
-
-func (h *holders) of(volume uint64) held {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.rows[volume]
-}
-
-// How long a reader waits for one member. In the first round it soon tries the next member. Offline members are tried
-// last, with a short timeout, because they may have just come back. The last round is patient, unless the only copy is
-// on a worker that is down.
-const (
-	firstTimeout = time.Second
-	awayTimeout  = 200 * time.Millisecond
-	lastTimeout  = 5 * time.Second
-)
-
-// ReadExtent appends the verified content bytes [from, to) of an extent to dst. It reads this node's copy, or else that
-// of any other member, and skips copies that are damaged or behind. If no remembered member has the content, it reads
-// the volume's row again: other workers may have it by now.
+// ReadExtent appends the verified content bytes [from, to) of an extent to dst. It reads this node's copy, or else the
+// cache or the copy of another member, and skips copies that are damaged or behind. If no remembered member has the
+// content, it reads the volume's row again, and retries once.
 //
 // Errors: not_found if the volume was dropped, so that the caller looks up the file again; corrupt if every copy is
 // damaged, or the content is lost; unavailable, with the names of the members that may have it, if they cannot be
 // reached.
 func (c *Client) ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error) {
-	known := c.holders.of(e.Volume)
-	out, err := c.readReplicas(ctx, known, e, from, to, dst)
-	if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || known.hasLost(e) || ctx.Err() != nil {
-		return out, err
-	}
-	r, askErr := c.describeVolume(ctx, e.Volume)
-	switch {
-	case askErr != nil || len(r.Volumes) == 0 && r.Unchecked: // this node's catalog may be behind
-		return dst, err
-	case len(r.Volumes) == 0:
-		c.holders.forget(e.Volume)
-		return dst, model.Errorf(model.CodeNotFound, "read",
-			"volume %d was given up; what it held is elsewhere", e.Volume)
-	}
-	c.holders.learn(r.Volumes, r.Away)
-	if now := c.holders.of(e.Volume); !slices.Equal(now.replicas, known.replicas) || now.hasLost(e) {
-		return c.readReplicas(ctx, now, e, from, to, dst)
-	}
-	return dst, stranded(err, r.Volumes[0], r.Silent)
+	return c.readExtent(ctx, extentRead{extent: e, from: from, to: to}, dst)
 }
 
-// hasLost reports whether the catalog says that an extent is lost.
-func (h held) hasLost(e *messages.Extent) bool {
-	return catalog.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: h.checkLost}, e) == catalog.ExtentLost
+// ProbeExtent returns nil if a member can read the start of an extent from its disk. It fails like ReadExtent.
+func (c *Client) ProbeExtent(ctx context.Context, e *messages.Extent) error {
+	_, err := c.readExtent(ctx, extentRead{extent: e, to: min(1, e.BodyBytes), direct: true}, nil)
+	return err
 }
 
-// readReplicas reads from this node's copy if it has one, then from the other members.
-func (c *Client) readReplicas(
-	ctx context.Context, known held, e *messages.Extent, from, to uint64, dst []byte,
-) ([]byte, error) {
-	if known.hasLost(e) {
+// ReadStats returns the counts of the reads from other nodes.
+func (c *Client) ReadStats() fetch.Stats { return c.fetcher.Stats() }
+
+func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([]byte, error) {
+	e := read.extent
+	row := c.holders.of(e.Volume)
+	var silent []string
+	for ; ; read.retry = true {
+		out, err := c.readCopies(ctx, row, read, dst)
+		if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || isLost(row, e) || ctx.Err() != nil {
+			return out, err
+		}
+		tried := memberNodes(row)
+		if !read.retry || errors.Is(err, context.DeadlineExceeded) { // after a long wait, the row is old again
+			r, askErr := c.describeVolume(ctx, e.Volume)
+			switch {
+			case askErr != nil || len(r.Volumes) == 0 && r.Unchecked: // this node's catalog may be behind
+			case len(r.Volumes) == 0:
+				c.holders.forget(e.Volume)
+				return dst, model.Errorf(model.CodeNotFound, "read",
+					"volume %d was given up; what it held is elsewhere", e.Volume)
+			default:
+				c.holders.learn(r)
+				row, silent = r.Volumes[0], r.Silent
+			}
+		}
+		unchanged := slices.Equal(tried, memberNodes(row)) && !isLost(row, e)
+		if read.retry || unchanged && !c.worthRetry(err, tried, silent) {
+			return dst, stranded(err, row, silent)
+		}
+	}
+}
+
+// worthRetry reports whether the same members may deliver if they get more time. A read does not wait for members that
+// are away, or for the only copy if the master does not hear from its worker either.
+func (c *Client) worthRetry(err error, members, silent []string) bool {
+	return model.CodeOf(err) != model.CodeCorrupt && slices.ContainsFunc(members, func(node string) bool {
+		return node != c.cfg.Node && !c.holders.isAway(node) && (len(members) > 1 || !slices.Contains(silent, node))
+	})
+}
+
+// readCopies reads from this node's copy if it has one, then from the other members.
+func (c *Client) readCopies(ctx context.Context, row *messages.VolumeRow, read extentRead, dst []byte) ([]byte, error) {
+	e, copies := read.extent, len(row.GetMembers())
+	if isLost(row, e) {
 		return dst, model.Errorf(model.CodeCorrupt, "read",
 			"a piece of the file was lost with the only disk that held it; delete the file or store it again")
 	}
-	members := known.replicas
-	failed := make(failures, len(members))
-	if len(members) == 0 || slices.Contains(members, c.cfg.Node) {
-		out, err := c.readHere(e, from, to, dst, len(members) > 1)
+	failed := fetch.Failures{}
+	if c.isLocal(row) {
+		out, err := c.readHere(e, read.from, read.to, dst, copies > 1)
 		code := model.CodeOf(err)
-		if err == nil || code == model.CodeInvalidArgument || len(members) == 0 ||
-			len(members) == 1 && code != model.CodeCorrupt {
+		if err == nil || code == model.CodeInvalidArgument || copies == 0 || copies == 1 && code != model.CodeCorrupt {
 			return out, err
 		}
 		failed[c.cfg.Node] = err
 	}
-	var here, away []string
-	for _, node := range members {
-		switch {
-		case node == c.cfg.Node:
-		case c.holders.isAway(node):
-			away = append(away, node)
-		default:
-			here = append(here, node)
+	if src := c.source(row, e); len(src.Holders) > 0 {
+		src.Retry, src.Direct = read.retry, src.Direct || read.direct
+		if read.remote == nil {
+			read.remote = c.fetcher.Reader()
 		}
-	}
-	here = c.holders.order(here, from)
-	for _, round := range []struct {
-		nodes          []string
-		replicaTimeout time.Duration
-	}{{here, firstTimeout}, {away, awayTimeout}, {here, lastTimeout}} {
-		for _, node := range round.nodes {
-			timedOut := errors.Is(failed[node], context.DeadlineExceeded)
-			if timedOut && len(members) == 1 && c.isSilent(ctx, e.Volume, node) {
-				break
-			}
-			out, err := c.readFrom(ctx, node, round.replicaTimeout, &messages.ReadExtent{
-				Header: &messages.Header{}, Extent: e, From: from, To: to,
-			}, dst)
-			if err == nil || ctx.Err() != nil {
-				return out, err
-			}
-			if failed[node] = err; errors.Is(err, context.DeadlineExceeded) {
-				c.holders.wasSilent(node)
-			}
+		out, err := read.remote.Read(ctx, src, read.from, read.to, dst)
+		others, ok := errors.AsType[fetch.Failures](err)
+		if !ok {
+			return out, err
 		}
+		maps.Copy(failed, others)
 	}
-	return dst, unreadable(e, members, failed)
+	return dst, unreadable(e, memberNodes(row), failed)
 }
 
-// readFrom reads from the worker of another node.
-func (c *Client) readFrom(
-	ctx context.Context, node string, timeout time.Duration, msg *messages.ReadExtent, dst []byte,
-) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
+// readFrom reads from the worker of another node. It implements fetch.Send.
+func (c *Client) readFrom(ctx context.Context, node string, msg *messages.ReadExtent) ([]byte, error) {
 	answer, err := c.cfg.Asker.Ask(ctx, c.cfg.Worker(model.NodeID(node)), msg)
 	if err != nil {
-		return dst, err
+		return nil, err
 	}
 	r, ok := answer.(*messages.ReadExtentReply)
 	switch {
 	case !ok:
-		return dst, model.Errorf(model.CodeInternal, "read", "%s answered with a %T", node, answer)
+		return nil, model.Errorf(model.CodeInternal, "read", "%s answered with a %T", node, answer)
 	case r.Error != nil:
-		return dst, r.Error.Err("read")
+		return nil, r.Error.Err("read")
 	case uint64(len(r.Body)) != msg.To-msg.From:
-		return dst, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body),
+		return nil, model.Errorf(model.CodeCorrupt, "read", "%s sent %d bytes of %d", node, len(r.Body),
 			msg.To-msg.From)
 	}
-	return append(dst, r.Body...), nil
+	return r.Body, nil
 }
 
 // ReadAside reads an extent from any copy of its volume that a node still has, including copies in quarantine.
 func (c *Client) ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error) {
-	return c.readFrom(ctx, node, lastTimeout, &messages.ReadExtent{
-		Header: &messages.Header{}, Extent: e, To: e.BodyBytes, Aside: true,
-	}, nil)
+	return c.readFrom(ctx, node, &messages.ReadExtent{
+		Header: &messages.Header{BudgetMs: fetch.RetryTimeout.Milliseconds()}, Extent: e, To: e.BodyBytes, Aside: true,
+	})
 }
-
-// failures has the newest error of each member of a volume.
-type failures map[string]error
 
 // unreadable returns the error for an extent that no member could give. It is corrupt only if every copy was found to
 // be damaged: a member that could not be asked may have a good one.
-func unreadable(e *messages.Extent, members []string, failed failures) error {
+func unreadable(e *messages.Extent, members []string, failed fetch.Failures) error {
 	var damaged, behind, away []string
 	var all []error
 	for _, node := range members {

@@ -11,21 +11,22 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 )
 
-// slowMember is a worker that needs so long for every answer, and a gateway that does not
+// slowMember is a worker that shows no progress for so long, and a gateway that does not
 // know the volume.
 type slowMember struct {
 	takes     time.Duration
 	unchecked bool // the gateway has no master to ask
 }
 
-func (s slowMember) Ask(ctx context.Context, _ *actor.PID, msg messages.Headed) (proto.Message, error) {
+func (s slowMember) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (proto.Message, error) {
 	if _, ok := msg.(*messages.ReadExtent); !ok {
 		return &messages.DescribeVolumesReply{Unchecked: s.unchecked}, nil
 	}
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < s.takes {
+	if msg.GetHeader().BudgetMs < s.takes.Milliseconds() {
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer")
 	}
 	return &messages.ReadExtentReply{Body: []byte("0123456789")}, nil
@@ -35,13 +36,12 @@ func (s slowMember) read(t *testing.T) ([]byte, error) {
 	c := New(Config{Asker: s, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
 		BodyCredit: 64 << 20,
 		Worker:     func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
-	c.holders.learn([]*messages.VolumeRow{{Id: 3, Members: []*messages.VolumeMember{{Node: "n-1"}, {Node: "n-2"}}}},
-		nil)
+	c.learn([]*messages.VolumeRow{on(3, "n-1", "n-2")}, nil)
 	return c.ReadExtent(t.Context(), &messages.Extent{Volume: 3, BodyBytes: 10}, 0, 10, nil)
 }
 
 func TestReadExtent_AMemberThatIsSlowIsGivenMoreTimeWhenNobodyIsFaster(t *testing.T) {
-	out, err := slowMember{takes: 2 * firstTimeout}.read(t)
+	out, err := slowMember{takes: 2 * time.Second, unchecked: true}.read(t)
 	require.NoError(t, err)
 	assert.Equal(t, "0123456789", string(out))
 }
@@ -57,7 +57,7 @@ func TestReadExtent_WhatTheLogCallsLostIsCorruptAndNobodyIsAsked(t *testing.T) {
 	c := &Client{}
 	e := &messages.Extent{Volume: 3, Offset: 100, RecordBytes: 50, BodyBytes: 10}
 	for _, checkLost := range []*messages.LostRange{{From: 0, To: 101}, {From: 149, To: 900}} {
-		c.holders.learn([]*messages.VolumeRow{{Id: 3, Lost: []*messages.LostRange{checkLost}}}, nil)
+		c.learn([]*messages.VolumeRow{{Id: 3, Lost: []*messages.LostRange{checkLost}}}, nil)
 		_, err := c.ReadExtent(t.Context(), e, 0, 10, nil)
 		assert.Equal(t, model.CodeCorrupt, model.CodeOf(err))
 	}
@@ -83,41 +83,8 @@ func TestUnreadable_IsCorruptOnlyWhenEveryCopyIsDamaged(t *testing.T) {
 		{damaged, behind, model.CodeUnavailable,
 			"no copy of a piece of the file is whole at the moment (volume 3): n-2 behind"},
 	} {
-		err := unreadable(&messages.Extent{Volume: 3}, []string{"n-1", "n-2"}, failures{"n-1": c.a, "n-2": c.b})
+		err := unreadable(&messages.Extent{Volume: 3}, []string{"n-1", "n-2"}, fetch.Failures{"n-1": c.a, "n-2": c.b})
 		assert.Equal(t, c.code, model.CodeOf(err), c.said)
 		assert.Contains(t, err.Error(), c.said)
-	}
-}
-
-// askedMembers records which workers are asked. The one named silent never answers.
-type askedMembers struct {
-	silent string
-	asked  []string
-}
-
-func (a *askedMembers) Ask(_ context.Context, to *actor.PID, _ messages.Headed) (proto.Message, error) {
-	if a.asked = append(a.asked, to.Address); to.Address == a.silent {
-		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer: %w", context.DeadlineExceeded)
-	}
-	return &messages.ReadExtentReply{Body: []byte("x")}, nil
-}
-
-func TestReadExtent_MembersTakeTurnsAndASilentOneDelaysOnlyOnePiece(t *testing.T) {
-	for silent, want := range map[string][]string{
-		"":  {"a", "b", "c", "a", "b", "c"},
-		"b": {"a", "b", "c", "c", "a", "c", "c"},
-	} {
-		workers := &askedMembers{silent: silent}
-		c := New(Config{Asker: workers, Node: "edge",
-			Worker: func(node model.NodeID) *actor.PID { return actor.NewPID(string(node), "worker") }})
-		members := []*messages.VolumeMember{{Node: "a"}, {Node: "b"}, {Node: "c"}}
-		c.holders.learn([]*messages.VolumeRow{{Id: 3, Members: members}}, nil)
-		e := &messages.Extent{Volume: 3, BodyBytes: model.MaxExtentBytes}
-		require.True(t, c.Remote(e))
-		for i := range uint64(6) {
-			_, err := c.ReadExtent(t.Context(), e, i*stripeBytes, i*stripeBytes+1, nil)
-			require.NoError(t, err)
-		}
-		assert.Equal(t, want, workers.asked)
 	}
 }

@@ -28,11 +28,12 @@ type fakeCluster struct {
 	away      []string        // by the rows of the workers
 	silent    map[string]bool // nodes that answer nothing
 	described int
+	waitedMs  int64 // for silent nodes
 	reads     int
 	onRead    func(n int)
 }
 
-func (f *fakeCluster) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
+func (f *fakeCluster) Ask(_ context.Context, to *actor.PID, msg messages.Headed) (proto.Message, error) {
 	switch m := msg.(type) {
 	case *messages.Stat:
 		if f.file == nil {
@@ -61,8 +62,8 @@ func (f *fakeCluster) Ask(ctx context.Context, to *actor.PID, msg messages.Heade
 			f.onRead(f.reads)
 		}
 		if f.silent[to.Id] {
-			<-ctx.Done()
-			return nil, model.Errorf(model.CodeUnavailable, "ask", "no answer: %w", ctx.Err())
+			f.waitedMs += m.Header.BudgetMs
+			return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer")
 		}
 		content, ok := f.held[to.Id][m.Extent.Volume]
 		if !ok {
@@ -80,6 +81,10 @@ func (f *fakeCluster) client() *Client {
 		Asker: f, Gateway: actor.NewPID("here", "gateway"), Node: "n-edge", StepTimeout: time.Minute,
 		Worker: func(n model.NodeID) *actor.PID { return actor.NewPID("there", string(n)) },
 	})
+}
+
+func (c *Client) learn(rows []*messages.VolumeRow, away []string) {
+	c.holders.learn(&messages.StatReply{Volumes: rows, Away: away})
 }
 
 func on(id uint64, nodes ...string) *messages.VolumeRow {
@@ -100,7 +105,7 @@ func TestReadExtent_FindsTheVolumeOnTheWorkersThatHoldItNow(t *testing.T) {
 		held:    map[string]map[uint64][]byte{"n-4": {7: []byte("content")}},
 	}
 	c := f.client()
-	c.holders.learn([]*messages.VolumeRow{on(7, "n-2", "n-3")}, nil) // repaired since
+	c.learn([]*messages.VolumeRow{on(7, "n-2", "n-3")}, nil) // repaired since
 	for range 2 {
 		out, err := c.ReadExtent(t.Context(), piece(7, 7), 0, 7, []byte("> "))
 		require.NoError(t, err)
@@ -130,7 +135,7 @@ func TestReadExtent_AsksOnceAndSaysWhatItKnows(t *testing.T) {
 			f := &fakeCluster{volumes: map[uint64]*messages.VolumeRow{}}
 			c.change(f)
 			client := f.client()
-			client.holders.learn([]*messages.VolumeRow{on(7, "n-2", "n-3")}, nil)
+			client.learn([]*messages.VolumeRow{on(7, "n-2", "n-3")}, nil)
 			out, err := client.ReadExtent(t.Context(), piece(7, 7), 0, 7, []byte("> "))
 			assert.Equal(t, c.code, model.CodeOf(err), "%v", err)
 			assert.Equal(t, "> ", string(out))
@@ -213,12 +218,11 @@ func TestReadExtent_DoesNotWaitForAHolderThatIsKnownToBeAway(t *testing.T) {
 		held: map[string]map[uint64][]byte{"n-2": {7: []byte("content")}, "n-3": {8: []byte("content")}},
 	}
 	c := f.client()
-	c.holders.learn([]*messages.VolumeRow{f.volumes[7], f.volumes[8]}, f.away)
-	began := time.Now()
+	c.learn([]*messages.VolumeRow{f.volumes[7], f.volumes[8]}, f.away)
 	_, err := c.ReadExtent(t.Context(), piece(7, 7), 0, 7, nil)
 	assert.Equal(t, model.CodeUnavailable, model.CodeOf(err))
 	assert.ErrorContains(t, err, "n-2")
-	assert.Less(t, time.Since(began), firstTimeout+lastTimeout, "nobody waits as for one that may answer")
+	assert.Less(t, f.waitedMs, int64(1000), "nobody waits as for one that may answer")
 	_, err = c.ReadExtent(t.Context(), piece(8, 7), 0, 7, nil)
 	require.NoError(t, err)
 	assert.Equal(t, 2, f.reads, "the holder that is there is asked first")
@@ -227,6 +231,6 @@ func TestReadExtent_DoesNotWaitForAHolderThatIsKnownToBeAway(t *testing.T) {
 	out, err := c.ReadExtent(t.Context(), piece(7, 7), 0, 7, nil)
 	require.NoError(t, err)
 	assert.Equal(t, "content", string(out))
-	c.holders.learn([]*messages.VolumeRow{f.volumes[7]}, nil)
+	c.learn([]*messages.VolumeRow{f.volumes[7]}, nil)
 	assert.False(t, c.holders.isAway("n-2"))
 }

@@ -30,7 +30,7 @@ func newPinRig() *pinRig {
 	r.fakeCluster, r.whole = moving()
 	r.edge = r.client()
 	r.edge.cfg.Asker, r.edge.cfg.Now = r, func() time.Time { return r.now }
-	r.edge.holders.learn([]*messages.VolumeRow{r.volumes[1], r.volumes[2], r.volumes[3]}, nil)
+	r.edge.learn([]*messages.VolumeRow{r.volumes[1], r.volumes[2], r.volumes[3]}, nil)
 	return r
 }
 

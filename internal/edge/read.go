@@ -27,7 +27,7 @@ func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages
 			return nil, model.Errorf(model.CodeCorrupt, "read manifest",
 				"the manifest of %s ends after %d of %d extents", path, len(extents), row.ManifestExtents)
 		}
-		c.holders.learn(r.Volumes, r.Away)
+		c.holders.learn(r)
 		if err := checkLost(path, r.Extents, r.Volumes); err != nil {
 			return nil, err
 		}

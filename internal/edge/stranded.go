@@ -15,19 +15,11 @@ func (c *Client) describeVolume(ctx context.Context, volume uint64) (*messages.D
 	})
 }
 
-// isSilent reports whether the master is known to get no reports from a member of a volume.
-func (c *Client) isSilent(ctx context.Context, volume uint64, node string) bool {
-	ctx, cancel := context.WithTimeout(ctx, firstTimeout)
-	defer cancel()
-	r, err := c.describeVolume(ctx, volume)
-	return err == nil && slices.Contains(r.Silent, node)
-}
-
 // stranded replaces the error of a read if the master has not heard from any worker with an undamaged copy either.
 // Clients do not retry that error.
 func stranded(err error, row *messages.VolumeRow, silent []string) error {
 	var down []string
-	for _, m := range row.Members {
+	for _, m := range row.GetMembers() {
 		if slices.Contains(silent, m.Node) {
 			down = append(down, m.Node)
 		} else if !m.Damaged {

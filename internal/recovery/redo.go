@@ -29,7 +29,7 @@ type Cluster interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
-	ReadExtent(ctx context.Context, e *messages.Extent, from, to uint64, dst []byte) ([]byte, error)
+	ProbeExtent(ctx context.Context, e *messages.Extent) error
 	ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error)
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	CopyVersion(
@@ -311,8 +311,7 @@ func (r *redoing) readable(ctx context.Context, f *messages.LostFile, now *messa
 	}
 	for _, e := range extents {
 		if !r.gone[e.Volume] {
-			_, err := r.cluster.ReadExtent(ctx, e, 0, min(1, e.BodyBytes), nil)
-			r.gone[e.Volume] = err != nil
+			r.gone[e.Volume] = r.cluster.ProbeExtent(ctx, e) != nil
 		}
 		if r.gone[e.Volume] {
 			return false, ctx.Err()

@@ -55,8 +55,8 @@ func (c *playedCluster) Extents(context.Context, string, string, *messages.FileR
 	return nil, nil // every file can be read
 }
 
-func (c *playedCluster) ReadExtent(context.Context, *messages.Extent, uint64, uint64, []byte) ([]byte, error) {
-	return nil, nil
+func (c *playedCluster) ProbeExtent(context.Context, *messages.Extent) error {
+	return nil
 }
 
 func (c *playedCluster) ReadAside(context.Context, string, *messages.Extent) ([]byte, error) {

@@ -62,7 +62,7 @@ var layers = []layer{
 		dir: "actors/simtest", outside: anyModule,
 		may: append([]string{"internal/releases", "internal/edge", "internal/links"}, allActors...),
 	},
-	{dir: "internal/edge", may: append([]string{"internal/credit"}, allActors...), outside: anyModule},
+	{dir: "internal/edge", may: append([]string{"internal/credit", "internal/edge"}, allActors...), outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
 	{
 		dir: "actors/master/*", may: []string{

@@ -27,6 +27,7 @@ type Server struct {
 	Host       string   // label; empty: the machine's id
 	Name       string   // empty: Host, or else the host name
 	Capacity   int64    // bytes the node may use; 0: auto, what the file system has
+	ReadCache  int64    // bytes; 0: by the size of the memory; negative: off
 	IndexCache int64    // bytes; 0: by the size of the memory
 
 	HeartbeatInterval       time.Duration
@@ -129,6 +130,15 @@ var settings = []setting{
 	{name: "index-cache", value: "auto",
 		usage: "`BYTES` of memory that cache the file index; auto: a tenth of the memory, at most 256MiB",
 		parse: func(s *Server, v string) error { return parseSize(&s.IndexCache, v, MinIndexCache) }},
+	{name: "read-cache", value: "auto",
+		usage: "`BYTES` of memory that cache content of other nodes, or 0; auto: 5 % of the memory, at most 256MiB",
+		parse: func(s *Server, v string) error {
+			if v == "0" {
+				s.ReadCache = -1
+				return nil
+			}
+			return parseSize(&s.ReadCache, v, 1<<20)
+		}},
 	{name: "heartbeat-interval", value: "30s", usage: "`DURATION` between a worker's heartbeats, 50ms to 1h",
 		parse: func(s *Server, v string) error {
 			return parseInterval(&s.HeartbeatInterval, v, minHeartbeat, maxHeartbeat)

@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
+	"tiercel/internal/edge/fetch"
 	"tiercel/store/kv/lsm"
 )
 
@@ -20,6 +21,8 @@ type memory struct {
 	bodies  int64 // file content on its way to disk or waiting for a master
 	batches int64 // batches that are being decoded or answered
 	index   int64 // cache of the index, unless --index-cache is given
+	reads   int64 // cache of content from other nodes, unless --read-cache is given
+	ahead   int64 // content that downloads have read ahead
 	floor   int64 // ballast for the garbage collector (see Run)
 }
 
@@ -30,6 +33,7 @@ const (
 	// A body is in memory several times while it is written and sent to other nodes, and other
 	// nodes send theirs here: bodies and batches get small parts of the limit.
 	bodyPart, batchPart, indexPart, floorPart = 8, 16, 8, 16
+	readPart, aheadPart                       = 16, 16
 )
 
 // limitMemory makes the garbage collector respect the limit of the container, or else the
@@ -55,8 +59,14 @@ func sizeMemory(limit int64) memory {
 		bodies:  min(256<<20, max(4*model.MaxExtentBytes, limit/bodyPart)),
 		batches: min(256<<20, max(2*model.MaxExtentBytes, limit/batchPart)),
 		index:   min(256<<20, max(config.MinIndexCache, limit/indexPart)),
+		reads:   min(256<<20, limit/readPart),
+		ahead:   min(64<<20, limit/aheadPart),
 		floor:   min(32<<20, limit/floorPart),
 	}
+}
+
+func (s *serving) readLimits() fetch.Config {
+	return fetch.Config{CacheBytes: max(0, cmp.Or(s.cfg.ReadCache, s.memory.reads)), ReadAheadBytes: s.memory.ahead}
 }
 
 func (s *serving) newIndexes() *lsm.Dir {

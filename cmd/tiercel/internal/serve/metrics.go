@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"tiercel/actors/runtime/live"
+	"tiercel/internal/edge/fetch"
 	"tiercel/internal/metrics"
 	"tiercel/internal/version"
 )
@@ -17,6 +18,7 @@ func (s *serving) registerMetrics() {
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		metrics.Table(func() *serving { return s }, nodeFamilies),
+		metrics.Table(func() *fetch.Stats { return new(s.client.ReadStats()) }, readFamilies),
 		metrics.Table(func() *live.Stats { return new(s.node.Stats()) }, runtimeFamilies),
 	)
 }
@@ -40,6 +42,29 @@ var nodeFamilies = []metrics.Family[*serving]{
 		func(s *serving) int64 { _, limit := s.client.BodyMemory(); return limit }),
 	metrics.One("tiercel_volume_checksum_failures_total", "Reads of this node's disk that found damage.",
 		func(s *serving) uint64 { return s.data.Volumes.DamagedReads() }),
+}
+
+var readFamilies = []metrics.Family[*fetch.Stats]{
+	metrics.One("tiercel_read_cache_bytes", "Memory that the cache of other nodes' content holds.",
+		func(s *fetch.Stats) int64 { return s.Cached }),
+	metrics.One("tiercel_read_cache_limit_bytes", "Memory that the cache of other nodes' content may hold.",
+		func(s *fetch.Stats) int64 { return s.Limit }),
+	metrics.One("tiercel_read_cache_hit_bytes_total", "Content that came from the cache or from a shared fetch.",
+		func(s *fetch.Stats) int64 { return s.Hits }),
+	metrics.One("tiercel_read_cache_miss_bytes_total", "Content that a read had to fetch from another node.",
+		func(s *fetch.Stats) int64 { return s.Misses }),
+	metrics.Many("tiercel_read_fetched_bytes_total", "distance",
+		"Content received for reads: host, rack, datacenter, remote.",
+		func(s *fetch.Stats, emit metrics.Emit) {
+			for distance, name := range [len(s.Fetched)]string{"host", "rack", "datacenter", "remote"} {
+				emit(float64(s.Fetched[distance]), name)
+			}
+		}),
+	metrics.Many("tiercel_read_repeated_bytes_total", "reason", "Content that was requested again: hedge, timeout.",
+		func(s *fetch.Stats, emit metrics.Emit) {
+			emit(float64(s.Hedged), "hedge")
+			emit(float64(s.Retried), "timeout")
+		}),
 }
 
 var runtimeFamilies = []metrics.Family[*live.Stats]{

@@ -192,6 +192,7 @@ func (s *serving) open(ctx context.Context) error {
 		Catalog: actors.Catalog(s.node), History: s.node.Local(messages.HistoryPath), DiskProgress: s.node.DiskProgress,
 		BodyCredit: s.memory.bodies, StepTimeout: stepTimeout, Ready: s.isReady, StatDirectly: s.data.Lookups.Stat,
 		Outside: func() bool { return s.data.Dir.Identity().ClusterID == "" },
+		Reads:   s.readLimits(), Location: &messages.NodeLocation{Host: host(s.cfg), Rack: s.cfg.Rack, Dc: s.cfg.DC},
 	})
 	s.registerMetrics()
 	s.links = s.newLinks()

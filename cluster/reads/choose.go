@@ -1,0 +1,166 @@
+package reads
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"tiercel/messages"
+)
+
+// Distance is how far a holder is from the reading node.
+type Distance int
+
+// The distances, nearest first.
+const (
+	SameHost Distance = iota
+	SameRack
+	SameDatacenter
+	OtherDatacenter
+)
+
+// Between returns the distance between two nodes.
+func Between(a, b *messages.NodeLocation) Distance {
+	switch {
+	case a.GetHost() != "" && a.GetHost() == b.GetHost():
+		return SameHost
+	case a.GetDc() != b.GetDc():
+		return OtherDatacenter
+	case a.GetRack() != b.GetRack():
+		return SameDatacenter
+	}
+	return SameRack
+}
+
+// detour returns how much time a request must save to go this far although there is a nearer holder.
+func (d Distance) detour() time.Duration {
+	if d == OtherDatacenter {
+		return 150 * time.Millisecond
+	}
+	return 50 * time.Millisecond
+}
+
+// Standing says how likely a holder is to deliver. A holder is asked only if none has a better standing.
+type Standing int
+
+// The standings, best first.
+const (
+	Good     Standing = iota
+	Doubtful          // its last request failed, or its copy is damaged or incomplete
+	Away              // the log says that it is unreachable or gone
+	Excluded          // it is not asked
+)
+
+// Holder is what a node knows about another node that has a copy.
+type Holder struct {
+	Estimate
+	Distance Distance
+	Standing Standing
+	InFlight int64         // cost of the unanswered requests
+	Quiet    time.Duration // for how long it has had requests in flight and answered none
+	Skipped  int           // requests that went to other holders since its last one
+}
+
+// pace returns how long the holder needs for one request.
+func (h Holder) pace(cost int64) time.Duration { return max(h.timeFor(cost), h.Quiet) }
+
+// Expected returns the latency of a request that is sent now.
+func (h Holder) Expected(cost int64) time.Duration {
+	return max(h.Base, h.timeFor(h.InFlight+cost), 2*h.Quiet)
+}
+
+// onTrial reports whether the holder's first sample is in flight. It gets no second request until then.
+func (h Holder) onTrial() bool { return !h.Measured() && h.InFlight > 0 }
+
+// DueForProbe reports whether a holder has been idle for so long that it should be measured again. The slower it was,
+// the longer that takes, so probes cost a small share of the time and of the requests.
+func (h Holder) DueForProbe(idle time.Duration) bool {
+	return h.InFlight == 0 && h.Skipped >= 16 && idle >= min(20*h.Latency, 5*time.Second)
+}
+
+// Choose returns the index of the holder for a request, or -1 if the request must wait for room in a window.
+//
+// It takes the nearest holders, unless they are several times slower than a farther one. Of these, all with about the
+// lowest expected latency share the load. A request waits for them and does not go to a slow holder that has room.
+func Choose(holders []Holder, cost int64) int {
+	standing := Away
+	for _, h := range holders {
+		standing = min(standing, h.Standing)
+	}
+	distance := OtherDatacenter
+	for _, h := range holders {
+		if h.Standing == standing && !outpaced(h, holders, cost) {
+			distance = min(distance, h.Distance)
+		}
+	}
+	eligible := func(h Holder) bool { return h.Standing == standing && h.Distance == distance && !h.onTrial() }
+	lowest := time.Duration(math.MaxInt64)
+	for _, h := range holders {
+		if eligible(h) {
+			lowest = min(lowest, h.Expected(cost))
+		}
+	}
+	best := -1
+	for i, h := range holders {
+		if !eligible(h) || h.Expected(cost) > 2*lowest+2*time.Millisecond || h.InFlight+cost > h.Window() {
+			continue
+		}
+		if best < 0 || cmp.Or(cmp.Compare(h.InFlight, holders[best].InFlight), holders[best].Skipped-h.Skipped) < 0 {
+			best = i
+		}
+	}
+	return best
+}
+
+// outpaced reports whether a farther holder is so much faster than h that it is worth the detour.
+func outpaced(h Holder, holders []Holder, cost int64) bool {
+	for _, far := range holders {
+		if far.Standing == h.Standing && far.Distance > h.Distance && !far.onTrial() &&
+			h.pace(cost) > 4*far.pace(cost)+far.Distance.detour() {
+			return true
+		}
+	}
+	return false
+}
+
+const (
+	// MinHedgeDelay keeps the jitter of fast holders from causing hedges.
+	MinHedgeDelay = 10 * time.Millisecond
+	// blindHedgeDelay is the least delay of a hedge to a holder that has not been measured.
+	blindHedgeDelay = 100 * time.Millisecond
+)
+
+// Request is a request in flight.
+type Request struct {
+	Cost          int64
+	Age, Expected time.Duration
+	Distance      Distance // of its holder
+	// Stuck is set if its holder has lost against a hedge and answered nothing since. The requests that are queued there
+	// have hardly used the network, so their hedges may overdraw the budget.
+	Stuck bool
+}
+
+// Hedge returns the index of the holder that should get a request, too, or -1. The request must be late by the estimate
+// of its own holder, and the other holder could have answered it three times by now.
+func Hedge(r Request, others []Holder, budget Budget) int {
+	if r.Stuck {
+		budget += MaxWindow
+	}
+	if r.Age < 2*r.Expected+MinHedgeDelay || !budget.Covers(r.Cost) {
+		return -1
+	}
+	best, lowest := -1, r.Age
+	for i, h := range others {
+		delay := 3 * h.Expected(r.Cost)
+		if !h.Measured() {
+			delay = max(delay, blindHedgeDelay)
+		}
+		if h.Distance > r.Distance {
+			delay += h.Distance.detour()
+		}
+		if h.Standing == Good && delay < lowest && h.InFlight <= h.Window() {
+			best, lowest = i, delay
+		}
+	}
+	return best
+}

@@ -1,0 +1,79 @@
+package reads
+
+import "time"
+
+const (
+	// BlockBytes is the most content that one request asks for.
+	BlockBytes = 512 << 10
+	// SmallBytes is the size of the largest small request. Small requests have their own windows, estimates and budget,
+	// so that they never wait for large ones.
+	SmallBytes = 64 << 10
+	// MinWindow and MaxWindow bound the cost of the requests that a node has in flight to one holder.
+	MinWindow, MaxWindow = 2 * BlockBytes, 16 * BlockBytes
+
+	// queueTarget is how long a full window keeps a holder busy, beyond two round trips.
+	queueTarget = 10 * time.Millisecond
+)
+
+// Cost returns what a request counts in windows, estimates and budgets, in bytes. The minimum stands for the work that
+// every request causes.
+func Cost(bytes int64) int64 { return max(bytes, 16<<10) }
+
+// Estimate is the measured speed of a holder. The zero value means that it has not been measured.
+type Estimate struct {
+	Latency time.Duration // moving average over the requests
+	Load    int64         // moving average of the cost in flight when they were sent, their own included
+	Base    time.Duration // latency without a queue
+}
+
+// Measured reports whether e has a sample.
+func (e Estimate) Measured() bool { return e.Load > 0 }
+
+// Observe returns e with the sample of one request.
+func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
+	latency = max(latency, time.Microsecond)
+	if !e.Measured() {
+		return Estimate{Latency: latency, Load: load, Base: latency}
+	}
+	e.Latency += (latency - e.Latency) / 4
+	e.Load += (load - e.Load) / 4
+	if latency < e.Base {
+		e.Base = latency
+	} else if load <= MinWindow { // the path has become slower, and not through this node's requests
+		e.Base += (latency - e.Base) / 4
+	}
+	return e
+}
+
+// Window returns the cost that may be in flight: enough to keep the link busy, without a long queue at the holder.
+func (e Estimate) Window() int64 {
+	if !e.Measured() {
+		return MinWindow
+	}
+	return int64(min(max(float64(e.Load)*float64(2*e.Base+queueTarget)/float64(e.Latency), MinWindow), MaxWindow))
+}
+
+// timeFor returns how long the holder needs for so much, at its measured rate.
+func (e Estimate) timeFor(cost int64) time.Duration {
+	return time.Duration(float64(e.Latency) * float64(cost) / float64(max(e.Load, 1)))
+}
+
+// Budget is the cost that hedges and retries may still add. It is negative after an overdraft.
+type Budget int64
+
+// extraPercent of the fetched bytes may be requested a second time.
+const extraPercent = 3
+
+// NewBudget returns the initial budget for requests of at most largest bytes.
+func NewBudget(largest int64) Budget { return Budget(2 * largest) }
+
+// Earn returns the budget after a successful request.
+func (b Budget) Earn(cost, largest int64) Budget {
+	return min(b+Budget(cost*extraPercent/100), 2*NewBudget(largest))
+}
+
+// Spend returns the budget after a hedge or a retry.
+func (b Budget) Spend(cost int64) Budget { return max(b-Budget(cost), -MaxWindow) }
+
+// Covers reports whether the budget has room for a request.
+func (b Budget) Covers(cost int64) bool { return int64(b) >= cost }

@@ -1,0 +1,12 @@
+// Package fetch reads content from other nodes. It requests each byte once for all concurrent readers, and keeps it in
+// a bounded cache. The rules of cluster/reads choose the holders.
+//
+// A Reader claims the pieces that cover its range. A missing piece is queued until a holder has room in its window, and
+// is then requested in one or more attempts. When its last reader releases it, a piece enters the cache if it is
+// complete, and is cancelled otherwise.
+//
+// The package knows nothing of paths, access or the catalog: callers look the file up first. One mutex guards all
+// state, and is never held while waiting or copying. Time and goroutines come from an Env.
+//
+// Read first: reader.go, piece.go, lane.go.
+package fetch

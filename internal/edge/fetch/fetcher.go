@@ -1,0 +1,121 @@
+package fetch
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"tiercel/cluster/reads"
+	"tiercel/messages"
+)
+
+// Env provides time and concurrency, so that the simulator can replace them.
+type Env interface {
+	Now() time.Time
+	Go(f func())
+	// After calls f after d. f does not block.
+	After(d time.Duration, f func())
+	// Wait returns nil when done is closed, or the error of ctx.
+	Wait(ctx context.Context, done <-chan struct{}) error
+}
+
+type liveEnv struct{}
+
+func (liveEnv) Now() time.Time                  { return time.Now() }
+func (liveEnv) Go(f func())                     { go f() }
+func (liveEnv) After(d time.Duration, f func()) { time.AfterFunc(d, f) }
+
+func (liveEnv) Wait(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Config holds the limits of a Fetcher.
+type Config struct {
+	CacheBytes     int64 // 0: concurrent reads share their fetches, but nothing is kept
+	ReadAheadBytes int64 // for all readers together; 0: no read-ahead
+	Env            Env   // nil: the real clock and goroutines
+}
+
+// Send asks the worker of a node and returns exactly the requested bytes. It returns deadline_exceeded if the request
+// makes no progress for the budget in its header.
+type Send func(ctx context.Context, node string, msg *messages.ReadExtent) ([]byte, error)
+
+// Stats counts bytes of content.
+type Stats struct {
+	Fetched         [reads.OtherDatacenter + 1]int64 // received, by the distance of the holder
+	Hits, Misses    int64                            // delivered; a hit was fetched for another reader
+	Hedged, Retried int64                            // requested again
+	Cached, Limit   int64
+}
+
+// Fetcher is safe for concurrent use.
+type Fetcher struct {
+	cfg  Config
+	send Send
+
+	mu           sync.Mutex
+	blocks       map[block][]*piece // in order, without overlap
+	cache        cache
+	small, large lane
+	convoys      map[record][]*Reader // the sequential readers of each file
+	ahead        int64                // bytes that readers have prefetched and not passed
+	readers      uint64               // id of the newest
+	starting     []*attempt           // sent by unlock
+	ticking      bool
+	stats        Stats
+}
+
+// New returns a Fetcher. It has goroutines and a timer only while requests are in flight.
+func New(cfg Config, send Send) *Fetcher {
+	if cfg.Env == nil {
+		cfg.Env = liveEnv{}
+	}
+	f := &Fetcher{cfg: cfg, send: send, blocks: map[block][]*piece{}, convoys: map[record][]*Reader{}}
+	f.cache = cache{limit: cfg.CacheBytes, evicted: f.unlist, ghosts: map[ghost]int{}}
+	f.small, f.large = newLane(f, reads.SmallBytes), newLane(f, reads.BlockBytes)
+	return f
+}
+
+// Stats returns the current counts.
+func (f *Fetcher) Stats() Stats {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	s := f.stats
+	s.Cached, s.Limit = f.cache.bytes(), f.cache.limit
+	return s
+}
+
+// unlock releases the mutex, and sends the requests that have become possible while it was held.
+func (f *Fetcher) unlock() {
+	f.small.dispatch()
+	f.large.dispatch()
+	starting := f.starting
+	f.starting = nil
+	if !f.ticking && f.small.inFlight.Len()+f.large.inFlight.Len() > 0 {
+		f.ticking = true
+		f.cfg.Env.After(reads.MinHedgeDelay, f.tick)
+	}
+	f.mu.Unlock()
+	for _, a := range starting {
+		f.cfg.Env.Go(func() {
+			body, err := f.send(a.ctx, a.holder.Node, a.request())
+			f.mu.Lock()
+			defer f.unlock()
+			a.piece.lane.onReply(a, body, err)
+		})
+	}
+}
+
+// tick makes the decisions that depend on the age of requests.
+func (f *Fetcher) tick() {
+	f.mu.Lock()
+	defer f.unlock()
+	f.ticking = false
+	f.small.hedge()
+	f.large.hedge()
+}

@@ -1,0 +1,258 @@
+package fetch
+
+import (
+	"container/list"
+	"context"
+	"maps"
+	"slices"
+	"sort"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/reads"
+	"tiercel/messages"
+)
+
+// maxPeers limits how many holders a lane remembers.
+const maxPeers = 16384
+
+// lane schedules either the small or the large requests. A piece gets its holder only when it is sent, so the choice
+// uses the newest measurements.
+type lane struct {
+	fetcher  *Fetcher
+	largest  int64 // bytes of a request
+	peers    map[string]*peer
+	budget   reads.Budget
+	queue    []*piece  // by turn; bounded by the readers' buffers and Config.ReadAheadBytes
+	turn     int64     // the highest that was sent
+	inFlight list.List // of *attempt, oldest first
+	changed  bool      // since the last dispatch
+
+	views   []reads.Holder  // scratch space of view
+	blocked map[uint64]bool // scratch space of dispatch: volumes whose holders have no room
+}
+
+// peer is what a lane has measured of a holder.
+type peer struct {
+	estimate reads.Estimate
+	inFlight int64
+	skipped  int
+	active   time.Time // when it last replied, became busy or became idle
+	failed   bool      // its last request failed
+	stuck    bool      // see reads.Request
+}
+
+// attempt is one request for a piece.
+type attempt struct {
+	piece    *piece
+	src      *Source
+	holder   Holder
+	peer     *peer
+	ctx      context.Context
+	cancel   context.CancelFunc
+	sent     time.Time
+	load     int64
+	expected time.Duration
+	entry    *list.Element // nil: it has ended
+}
+
+func (a *attempt) request() *messages.ReadExtent {
+	return &messages.ReadExtent{
+		Header: &messages.Header{BudgetMs: a.src.timeout(a.holder).Milliseconds()},
+		Extent: a.src.Extent, From: a.piece.from, To: a.piece.to,
+	}
+}
+
+func newLane(f *Fetcher, largest int64) lane {
+	return lane{
+		fetcher: f, largest: largest, budget: reads.NewBudget(largest), peers: map[string]*peer{},
+		blocked: map[uint64]bool{},
+	}
+}
+
+func (l *lane) now() time.Time { return l.fetcher.cfg.Env.Now() }
+
+func (l *lane) peer(node string) *peer {
+	p := l.peers[node]
+	if p == nil {
+		if len(l.peers) >= maxPeers {
+			maps.DeleteFunc(l.peers, func(_ string, p *peer) bool { return p.inFlight == 0 })
+		}
+		p = &peer{}
+		l.peers[node] = p
+	}
+	return p
+}
+
+func (l *lane) enqueue(p *piece) {
+	i := sort.Search(len(l.queue), func(i int) bool { return l.queue[i].turn > p.turn })
+	l.queue, l.changed = slices.Insert(l.queue, i, p), true
+}
+
+// view describes the holders of a piece for the rules. The result is valid until the next call.
+func (l *lane) view(p *piece, now time.Time) []reads.Holder {
+	// A probe may have to be hedged, so it needs the budget.
+	mayProbe := len(p.attempts) == 0 && l.budget.Covers(p.cost())
+	l.views = l.views[:0]
+	for _, h := range p.src.Holders {
+		peer := l.peer(h.Node)
+		v := reads.Holder{
+			Estimate: peer.estimate, Distance: h.Distance, Standing: h.Standing, InFlight: peer.inFlight,
+			Skipped: peer.skipped,
+		}
+		if peer.inFlight > 0 {
+			v.Quiet = now.Sub(peer.active)
+		}
+		switch {
+		case p.failed[h.Node] != nil || len(p.attempts) > 0 && p.attempts[0].peer == peer:
+			v.Standing = reads.Excluded
+		case mayProbe && v.DueForProbe(now.Sub(peer.active)):
+			v.Estimate = reads.Estimate{}
+		case peer.failed:
+			v.Standing = max(v.Standing, reads.Doubtful)
+		}
+		l.views = append(l.views, v)
+	}
+	return l.views
+}
+
+// dispatch sends the queued pieces whose holders have room, and fails those that have no holder left.
+func (l *lane) dispatch() {
+	if !l.changed || len(l.queue) == 0 {
+		return
+	}
+	now := l.now()
+	clear(l.blocked)
+	l.queue = slices.DeleteFunc(l.queue, func(p *piece) bool {
+		switch {
+		case p.err != nil: // cancelled
+			return true
+		case len(p.failed) == len(p.src.Holders):
+			l.fetcher.finish(p, nil, p.failed)
+			return true
+		case p.failed == nil && l.blocked[p.block.volume]:
+			return false
+		}
+		views := l.view(p, now)
+		i := reads.Choose(views, p.cost())
+		if i >= 0 {
+			l.start(p, p.src.Holders[i], views[i], now)
+		} else if p.failed == nil {
+			l.blocked[p.block.volume] = true
+		}
+		return i >= 0
+	})
+	l.changed = false
+}
+
+// hedge sends late requests to a second holder.
+func (l *lane) hedge() {
+	now := l.now()
+	l.changed = true
+	for e := l.inFlight.Front(); e != nil; e = e.Next() {
+		a := e.Value.(*attempt)
+		p := a.piece
+		if len(p.attempts) > 1 {
+			continue
+		}
+		request := reads.Request{
+			Cost: p.cost(), Age: now.Sub(a.sent), Expected: a.expected, Distance: a.holder.Distance,
+			Stuck: a.peer.stuck,
+		}
+		views := l.view(p, now)
+		if i := reads.Hedge(request, views, l.budget); i >= 0 {
+			l.budget = l.budget.Spend(p.cost())
+			l.fetcher.stats.Hedged += p.bytes()
+			l.start(p, p.src.Holders[i], views[i], now)
+		}
+	}
+}
+
+func (l *lane) start(p *piece, h Holder, view reads.Holder, now time.Time) {
+	for _, other := range p.src.Holders {
+		l.peer(other.Node).skipped++
+	}
+	peer := l.peer(h.Node)
+	if peer.inFlight == 0 {
+		peer.active, peer.stuck = now, false
+	}
+	peer.inFlight += p.cost()
+	peer.skipped, peer.estimate = 0, view.Estimate // a probe discards the old estimate
+	a := &attempt{
+		piece: p, src: p.src, holder: h, peer: peer, sent: now, load: peer.inFlight, expected: view.Expected(p.cost()),
+	}
+	a.ctx, a.cancel = context.WithCancel(p.ctx)
+	a.entry = l.inFlight.PushBack(a)
+	p.attempts = append(p.attempts, a)
+	l.turn = max(l.turn, p.turn)
+	l.fetcher.starting = append(l.fetcher.starting, a)
+}
+
+// end cancels an attempt and frees its part of the window.
+func (l *lane) end(a *attempt) {
+	a.cancel()
+	l.inFlight.Remove(a.entry)
+	a.entry, l.changed = nil, true
+	a.piece.attempts = slices.DeleteFunc(a.piece.attempts, func(other *attempt) bool { return other == a })
+	a.peer.inFlight -= a.piece.cost()
+	if a.peer.inFlight == 0 {
+		a.peer.active = l.now()
+	}
+}
+
+func (l *lane) onReply(a *attempt, body []byte, err error) {
+	switch {
+	case a.entry == nil: // it was cancelled
+	case err != nil:
+		l.onFailure(a, err)
+	default:
+		l.onContent(a, body)
+	}
+}
+
+func (l *lane) onContent(a *attempt, body []byte) {
+	p, peer, now := a.piece, a.peer, l.now()
+	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
+	peer.active, peer.failed, peer.stuck = now, false, false
+	if loser := p.attempts[0]; loser != a { // its latency is unknown; assume that it was half done
+		loser.peer.estimate = reads.Estimate{}.Observe(2*now.Sub(loser.sent), loser.load)
+		loser.peer.stuck = !loser.peer.active.After(a.sent)
+	}
+	l.budget = l.budget.Earn(p.cost(), l.largest)
+	l.fetcher.stats.Fetched[a.holder.Distance] += p.bytes()
+	l.fetcher.finish(p, body, nil)
+}
+
+// onFailure queues the piece for its other holders. A timeout is charged to the budget, because the content may have
+// been in transit. The budget never prevents a failover, but there are no hedges until it has recovered.
+func (l *lane) onFailure(a *attempt, err error) {
+	p := a.piece
+	a.peer.failed = true
+	if model.CodeOf(err) == model.CodeDeadlineExceeded {
+		a.peer.estimate = reads.Estimate{}.Observe(l.now().Sub(a.sent), p.cost())
+		l.budget = l.budget.Spend(p.cost())
+		l.fetcher.stats.Retried += p.bytes()
+		if !a.peer.active.After(a.sent) { // the queue must not wait for a dead holder one window at a time
+			for _, queued := range l.queue {
+				queued.exclude(a, err)
+			}
+		}
+	}
+	l.end(a)
+	p.exclude(a, err)
+	if len(p.attempts) == 0 {
+		l.enqueue(p)
+	}
+}
+
+// exclude records that the holder of an attempt cannot deliver the piece, unless the piece allows it more time.
+func (p *piece) exclude(a *attempt, err error) {
+	for _, h := range p.src.Holders {
+		if h.Node == a.holder.Node && p.src.timeout(h) <= a.src.timeout(a.holder) {
+			if p.failed == nil {
+				p.failed = Failures{}
+			}
+			p.failed[h.Node] = err
+		}
+	}
+}

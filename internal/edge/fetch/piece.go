@@ -1,0 +1,142 @@
+package fetch
+
+import (
+	"container/list"
+	"context"
+	"slices"
+	"sort"
+
+	"tiercel/cluster/reads"
+)
+
+const (
+	// alignBytes is the granularity of pieces. It limits their number in a block.
+	alignBytes = 1 << 10
+	// urgentBytes is the largest read that fetches its own bytes if it would have to wait for a large piece.
+	urgentBytes = 16 << 10
+)
+
+// block names reads.BlockBytes of a record.
+type block struct {
+	record
+	index uint64
+}
+
+// piece is a range of a block: the unit that is requested, shared and cached.
+type piece struct {
+	block    block
+	from, to uint64 // in the record's content
+	owner    uint64 // the reader for which it was fetched
+	claims   int
+	listed   bool // in Fetcher.blocks
+
+	done chan struct{} // closed when body or err is set; they do not change afterwards
+	body []byte
+	err  error
+
+	// While it is being fetched:
+	ctx      context.Context // carries the owner's trace, and never ends
+	src      *Source
+	lane     *lane
+	turn     int64      // its place in the lane's queue
+	attempts []*attempt // in flight, oldest first; none: it is queued
+	failed   Failures
+
+	// For the cache:
+	served int64 // bytes that were read from it
+	hot    bool
+	entry  *list.Element
+}
+
+func (p *piece) bytes() int64 { return int64(p.to - p.from) }
+func (p *piece) cost() int64  { return reads.Cost(p.bytes()) }
+
+// claim appends the pieces that cover a range to pieces, and queues the missing ones.
+func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces []*piece) []*piece {
+	f := r.fetcher
+	urgent := to-from <= urgentBytes && !r.sequential
+	if r.id == 0 {
+		f.readers++
+		r.id = f.readers
+	}
+	for from < to {
+		b := block{src.record(), from / reads.BlockBytes}
+		start := from / alignBytes * alignBytes
+		end := min((to+alignBytes-1)/alignBytes*alignBytes, (b.index+1)*reads.BlockBytes, src.Extent.BodyBytes)
+		known := f.blocks[b]
+		i := sort.Search(len(known), func(i int) bool { return known[i].to > from })
+		found := i < len(known) && known[i].from <= from
+		var p *piece
+		switch {
+		case src.Direct, found && urgent && known[i].body == nil && known[i].lane == &f.large:
+			p = r.newPiece(ctx, src, b, from, min(to, end))
+		case found:
+			p = known[i]
+			f.cache.remove(p)
+			if p.body == nil && src.Retry && !p.src.Retry {
+				p.src, p.failed, p.lane.changed = src, nil, true
+			}
+		default:
+			if i < len(known) {
+				end = min(end, known[i].from)
+			}
+			p = r.newPiece(ctx, src, b, start, end)
+			p.listed, f.blocks[b] = true, slices.Insert(known, i, p)
+		}
+		p.claims++
+		pieces, from = append(pieces, p), p.to
+	}
+	return pieces
+}
+
+// newPiece queues a piece. Its turn follows self-clocked fair queueing (Golestani, 1994): readers get equal shares,
+// however far each of them reads ahead.
+func (r *Reader) newPiece(ctx context.Context, src *Source, b block, from, to uint64) *piece {
+	p := &piece{
+		block: b, from: from, to: to, owner: r.id, done: make(chan struct{}), ctx: context.WithoutCancel(ctx), src: src,
+	}
+	if p.bytes() <= reads.SmallBytes {
+		p.lane = &r.fetcher.small
+		p.turn = p.lane.turn + p.cost()
+	} else {
+		p.lane = &r.fetcher.large
+		r.turn = max(r.turn, p.lane.turn) + p.cost()
+		p.turn = r.turn
+	}
+	p.lane.enqueue(p)
+	return p
+}
+
+// release ends one claim.
+func (f *Fetcher) release(p *piece) {
+	p.claims--
+	switch {
+	case p.claims > 0 || p.err != nil:
+	case p.body == nil:
+		f.finish(p, nil, context.Canceled)
+	case p.listed:
+		f.cache.add(p)
+	}
+}
+
+// finish wakes the readers of a piece and cancels its requests. Failures are not kept for later readers.
+func (f *Fetcher) finish(p *piece, body []byte, err error) {
+	for len(p.attempts) > 0 {
+		p.lane.end(p.attempts[0])
+	}
+	p.body, p.err, p.lane.changed = body, err, true
+	p.ctx, p.src, p.attempts, p.failed = nil, nil, nil, nil
+	if err != nil {
+		f.unlist(p)
+	}
+	close(p.done)
+}
+
+func (f *Fetcher) unlist(p *piece) {
+	p.listed = false
+	if rest := slices.DeleteFunc(f.blocks[p.block], func(q *piece) bool { return q == p }); len(rest) > 0 {
+		f.blocks[p.block] = rest
+	} else {
+		delete(f.blocks, p.block)
+	}
+}

@@ -1,0 +1,173 @@
+package fetch
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/reads"
+	"tiercel/messages"
+)
+
+// MaxAheadBytes is how far one reader reads ahead.
+const MaxAheadBytes = reads.MaxWindow
+
+// Reader is one consumer of content, such as a download. It is not safe for concurrent use.
+type Reader struct {
+	fetcher *Fetcher
+	id      uint64
+	turn    int64 // of its newest large piece
+
+	// Of a sequential reader:
+	sequential bool
+	file       record // the first one
+	start      int64
+	began      time.Time
+	position   reads.Position // with the rate that it had before its first pause
+	paused     bool
+	ahead      []prefetched
+	aheadBytes int64
+}
+
+// prefetched is a claim that lasts until the reader reaches an offset of the file.
+type prefetched struct {
+	piece *piece
+	until uint64
+}
+
+// Reader returns a reader for single ranges. It need not be closed.
+func (f *Fetcher) Reader() *Reader { return &Reader{fetcher: f} }
+
+// Sequential returns a reader for the bytes [from, to) of the file that begins with the extent first. Close it.
+func (f *Fetcher) Sequential(first *messages.Extent, from, to uint64) *Reader {
+	r := &Reader{
+		fetcher: f, sequential: true, file: (&Source{Extent: first}).record(), start: int64(from),
+		began: f.cfg.Env.Now(), position: reads.Position{At: int64(from), End: int64(to)},
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.convoys[r.file] = append(f.convoys[r.file], r)
+	return r
+}
+
+// Read appends the bytes [from, to) of an extent to dst. It waits for as long as a holder makes progress. It returns
+// Failures if none delivers, and deadline_exceeded if ctx ends.
+func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []byte) (out []byte, err error) {
+	if from > to || to > src.Extent.BodyBytes {
+		return dst, model.Errorf(model.CodeInvalidArgument, "read", "an extent of %d bytes has no bytes %d to %d",
+			src.Extent.BodyBytes, from, to)
+	}
+	f := r.fetcher
+	f.mu.Lock()
+	pieces := r.claim(ctx, src, from, to, make([]*piece, 0, 4))
+	f.unlock()
+	out, err = f.collect(ctx, pieces, from, to, dst)
+	f.mu.Lock()
+	defer f.unlock()
+	for _, p := range pieces {
+		if err == nil {
+			r.count(p, int64(min(to, p.to)-max(from, p.from)))
+		}
+		f.release(p)
+	}
+	return out, err
+}
+
+func (f *Fetcher) collect(ctx context.Context, pieces []*piece, from, to uint64, dst []byte) ([]byte, error) {
+	out := dst
+	for _, p := range pieces {
+		if err := f.cfg.Env.Wait(ctx, p.done); err != nil {
+			return dst, model.Errorf(model.CodeDeadlineExceeded, "read", "the request ended during the read: %w", err)
+		}
+		if p.err != nil {
+			return dst, p.err
+		}
+		out = append(out, p.body[max(from, p.from)-p.from:min(to, p.to)-p.from]...)
+	}
+	return out, nil
+}
+
+func (r *Reader) count(p *piece, bytes int64) {
+	p.served += bytes
+	if p.owner == r.id {
+		r.fetcher.stats.Misses += bytes
+	} else {
+		r.fetcher.stats.Hits += bytes
+	}
+}
+
+// Prefetch starts to fetch the bytes [from, to) of an extent, and keeps them until the reader reaches the offset until
+// of its file. It reports whether there was room. A reader gets at most a quarter of the free memory for read-ahead, so
+// the readers' shares become equal.
+func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint64) bool {
+	f := r.fetcher
+	f.mu.Lock()
+	defer f.unlock()
+	if r.aheadBytes+reads.Cost(int64(to-from)) > (f.cfg.ReadAheadBytes-f.ahead)/4 {
+		return false
+	}
+	for _, p := range r.claim(ctx, src, from, to, nil) {
+		r.ahead = append(r.ahead, prefetched{p, until})
+		r.aheadBytes += p.cost()
+		f.ahead += p.cost()
+	}
+	return true
+}
+
+// Advance records that a sequential reader has reached an offset of its file. It pauses a reader that is about to
+// leave other readers of the file too far behind for the cache.
+func (r *Reader) Advance(ctx context.Context, offset uint64) {
+	f := r.fetcher
+	f.mu.Lock()
+	r.releaseUntil(offset)
+	now, step := f.cfg.Env.Now(), int64(offset)-r.position.At
+	r.position.At = int64(offset)
+	if !r.paused {
+		r.position = r.measure(now)
+	}
+	var pause time.Duration
+	share := f.cache.limit / int64(len(f.convoys))
+	for _, other := range f.convoys[r.file] {
+		pause = max(pause, reads.Pause(r.position, other.measure(now), step, share))
+	}
+	f.unlock()
+	if pause > 0 {
+		r.paused = true
+		over := make(chan struct{})
+		f.cfg.Env.After(pause, func() { close(over) })
+		_ = f.cfg.Env.Wait(ctx, over) // the next read returns the error
+	}
+}
+
+// measure returns the reader's position with its average rate.
+func (r *Reader) measure(now time.Time) reads.Position {
+	p := r.position
+	p.Rate = float64(p.At-r.start) / max(now.Sub(r.began), time.Microsecond).Seconds()
+	return p
+}
+
+func (r *Reader) releaseUntil(offset uint64) {
+	r.ahead = slices.DeleteFunc(r.ahead, func(a prefetched) bool {
+		if a.until > offset {
+			return false
+		}
+		r.aheadBytes -= a.piece.cost()
+		r.fetcher.ahead -= a.piece.cost()
+		r.fetcher.release(a.piece)
+		return true
+	})
+}
+
+// Close cancels the read-ahead that no other reader needs.
+func (r *Reader) Close() {
+	f := r.fetcher
+	f.mu.Lock()
+	defer f.unlock()
+	r.releaseUntil(uint64(r.position.End))
+	if rest := slices.DeleteFunc(f.convoys[r.file], func(other *Reader) bool { return other == r }); len(rest) > 0 {
+		f.convoys[r.file] = rest
+	} else {
+		delete(f.convoys, r.file)
+	}
+}
