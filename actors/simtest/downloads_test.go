@@ -49,7 +49,7 @@ type downloads struct {
 func newDownloads(t *testing.T) *downloads {
 	d := &downloads{probe: newProbeOf(t, Params{Seed: 1, Nodes: 8, Still: true, NoArchive: true, LargeCatalog: true})}
 	d.story.world.Run(10 * time.Second) // the open volumes spread over the datacenters
-	d.large(hotPath, "hot", hotBytes)
+	d.inside().large(hotPath, "hot", hotBytes)
 	stat := ask[*messages.StatReply](d.probe, gatewayPath,
 		&messages.Stat{Header: d.header(), Tenant: clientTenant, Path: hotPath})
 	reader := d.story.hosts[slices.IndexFunc(d.story.hosts, func(h *host) bool {
