@@ -124,17 +124,33 @@ func (c *coroutines) Timeout(ctx context.Context, d time.Duration) (context.Cont
 
 func (c *coroutines) Random() uint64 { return c.Rand() }
 
-// Ask waits a second longer than the budget of the request, as the edge does.
+// Ask gives up when the request has made no progress for its budget, as the edge does.
 func (c *coroutines) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (reply proto.Message, err error) {
 	c.requests++
 	header := msg.GetHeader()
 	header.Request = c.requests
-	c.waiting[header.Request] = func(m proto.Message) { reply = m }
+	progress := true
+	c.waiting[header.Request] = func(m proto.Message) {
+		if _, progress = m.(*messages.Progress); !progress {
+			reply = m
+		}
+	}
 	defer delete(c.waiting, header.Request)
 	c.System().Root.Send(c.pid, outgoing{to: to, msg: msg})
-	if !c.awaitFor(ctx, time.Duration(header.BudgetMs)*time.Millisecond+time.Second,
-		func() bool { return reply != nil }) {
-		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer to %T", msg)
+	timeout, local := time.Duration(header.BudgetMs)*time.Millisecond, to.GetAddress() == c.pid.Address
+	if local || timeout == 0 {
+		timeout += time.Second
+	}
+	for progress && reply == nil {
+		progress = false
+		c.awaitFor(ctx, timeout, func() bool { return progress || reply != nil })
+	}
+	if reply == nil {
+		if !local {
+			c.CancelBulk(to, c.pid, header.Request)
+		}
+		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer to %T: %w", msg,
+			context.DeadlineExceeded)
 	}
 	return reply, nil
 }
@@ -143,9 +159,17 @@ func (c *coroutines) Receive(ctx *runtime.Context, msg any) {
 	switch m := msg.(type) {
 	case outgoing:
 		ctx.Request(m.to, m.msg)
-	case messages.Headed:
-		if deliver := c.waiting[m.GetHeader().GetRequest()]; deliver != nil {
-			c.after(0, func() { deliver(m) })
+	case *messages.Progress:
+		for _, request := range m.Requests {
+			c.deliver(request, m)
 		}
+	case messages.Headed:
+		c.deliver(m.GetHeader().GetRequest(), m)
+	}
+}
+
+func (c *coroutines) deliver(request uint64, m proto.Message) {
+	if receive := c.waiting[request]; receive != nil {
+		c.after(0, func() { receive(m) })
 	}
 }

@@ -119,10 +119,10 @@ func TestDownloads_StayInTheDatacenter(t *testing.T) {
 	assert.Less(t, far, hotBytes/20)
 }
 
-func TestDownloads_LeaveTheDatacenterIfItsHoldersAreCutOff(t *testing.T) {
+func TestDownloads_LeaveTheDatacenterIfItsHoldersHang(t *testing.T) {
 	d := newDownloads(t)
 	for _, h := range d.near {
-		d.story.world.Isolate(h.name)
+		h.node.Stall(messages.WorkerPath, time.Hour)
 	}
 	_, far := d.load(4, 12_500_000)
 	assert.InDelta(t, 1.1, float64(far)/hotBytes, 0.1)

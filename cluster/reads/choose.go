@@ -135,7 +135,7 @@ type Request struct {
 	Cost          int64
 	Age, Expected time.Duration
 	Distance      Distance // of its holder
-	// Stuck is set if its holder has lost against a hedge and answered nothing since. The requests that are queued there
+	// Stuck is set if its holder has lost against a hedge and answered nothing since. The requests queued there
 	// have hardly used the network, so their hedges may overdraw the budget.
 	Stuck bool
 }

@@ -17,7 +17,7 @@ type Source struct {
 	Tenant, Path string
 	Row          *messages.FileRow
 	extents      []*messages.Extent // nil: not resolved yet
-	// Stream is the context of a response that is sent in pieces, or nil. Its content is read ahead and has no deadline.
+	// Stream is the context of a streamed response, or nil. Its content is read ahead and has no deadline.
 	// Its first read pins the content, unless it is the only one. Each range must be read in order and to its end.
 	Stream  context.Context
 	ranges  bool          // other ranges follow that of the first read

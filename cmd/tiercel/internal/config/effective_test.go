@@ -63,7 +63,7 @@ func TestSettings_EachFieldOfTheStructureIsSetByOne(t *testing.T) {
 		"shutdown-delay": "1s",
 		"trace-endpoint": "http://otel:4318", "trace-sample": "1",
 		"heartbeat-interval": "1s", "master-heartbeat-interval": "1s", "log-level": "warn", "log-format": "json",
-		"pprof": "127.0.0.1:6", "insecure": "true",
+		"pprof": "127.0.0.1:6", "insecure": "true", "read-cache": "0",
 	}
 	var before, after Server
 	for _, s := range settings {
