@@ -141,7 +141,7 @@ type Request struct {
 }
 
 // Hedge returns the index of the holder that should get a request, too, or -1. The request must be late by the estimate
-// of its own holder, and the other holder could have answered it three times by now.
+// of its holder, and the other holder could have answered it three times by now.
 func Hedge(r Request, others []Holder, budget Budget) int {
 	if r.Stuck {
 		budget += MaxWindow

@@ -8,7 +8,7 @@ import (
 	"tiercel/messages"
 )
 
-// How long a request may make no progress. A holder that is away is still asked, because it may have just come back.
+// How long a request may make no progress. An offline holder is still asked, because it may have just come back.
 const (
 	progressTimeout = time.Second
 	awayTimeout     = 200 * time.Millisecond
