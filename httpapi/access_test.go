@@ -59,6 +59,7 @@ var allowed = map[string]string{
 	"GET /api/v1/storage/cluster/actors": "RWA",
 	"GET /api/v1/storage/cluster/events": "RWA", "GET /api/v1/storage/cluster/history": "RWA",
 	"GET /api/v1/storage/whoami": "rwaRWA",
+	"GET /api/v1/storage/nodes":  "rwaRWA",
 
 	"GET /api/v1/storage/cluster/status": "RWA", "GET /api/v1/storage/cluster/workers": "RWA",
 	"GET /api/v1/storage/cluster/workers/{id}": "RWA",

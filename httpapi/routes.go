@@ -122,6 +122,7 @@ func clusterRoutes() []declaration {
 			links.Handler(links.Request.Files), nil},
 		{"POST", "/cluster/link-calls", request.NeedLink, links.ServeCall, nil},
 		{"GET", "/whoami", request.NeedToken, admin.Whoami, nil},
+		{"GET", "/nodes", request.NeedToken, admin.ListNodes, nil},
 		{"GET", "/tiers", request.NeedToken, admin.ListTiers, nil},
 		{"GET", "/tiers/{id}/config", request.NeedToken, admin.ShowTier, nil},
 		{"PUT", "/tiers/{id}/config", request.NeedManage, admin.ChangeTier, json},

@@ -53,7 +53,7 @@ func (c *Client) Backup(ctx context.Context, sink Sink, progress func(int64)) (B
 }
 
 func (c *Client) backupOnce(ctx context.Context, made *Backup, sink Sink, progress func(int64)) error {
-	ctx, w := newWatch(ctx, c.timeout)
+	ctx, w := newWatch(ctx, c.timeout, errStalled)
 	defer w.stop()
 	k := &call{op: "backup", method: http.MethodGet, path: "/cluster/backup"}
 	// The server answers 202 after each step of progress until its snapshot is complete.

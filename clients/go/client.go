@@ -12,6 +12,7 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,9 +32,11 @@ const (
 // Options configures a Client.
 type Options struct {
 	Server string // http://host:port, or host:port; several nodes of one cluster with commas between
-	Learn  bool   // discover the cluster's other nodes and fail over to them
-	Tenant string // empty: the server's default
-	Token  string // bearer token; empty: none
+	// NoSpread makes the client use only the addresses in Server. By default it spreads large transfers over the nodes.
+	NoSpread bool
+	Learn    bool   // discover the other nodes without a large transfer, too, in order to fail over to them
+	Tenant   string // empty: the server's default
+	Token    string // bearer token; empty: none
 	// Authorities verifies the server's certificate; nil means the system's roots.
 	Authorities *x509.CertPool
 	Certificate *tls.Certificate // of this client, for servers that ask; nil: none
@@ -67,20 +70,24 @@ type Client struct {
 
 // core is the state that a Client shares with those that InRelease derives from it.
 type core struct {
-	servers   *servers
-	life      context.Context // ends with Close
-	end       context.CancelFunc
-	learns    bool
-	tenant    string
-	token     string
-	timeout   time.Duration
-	backOff   time.Duration
-	onRetry   func(error, time.Duration)
-	agent     string
-	words     *strings.Replacer
-	http      *http.Client
-	connected atomic.Bool  // a server has accepted a connection, so the address is right
-	needed    atomic.Int64 // the timeout that the last successful call needed; the next one begins with it
+	servers    *servers
+	life       context.Context // ends with Close
+	end        context.CancelFunc
+	peers      *peers
+	ahead      slots // for pieces of downloads
+	extraParts slots // for parts beyond partsAtOnce
+	learns     bool
+	learned    sync.Once
+	tenant     string
+	token      string
+	timeout    time.Duration
+	backOff    time.Duration
+	onRetry    func(error, time.Duration)
+	agent      string
+	words      *strings.Replacer
+	http       *http.Client
+	connected  atomic.Bool  // a server has accepted a connection, so the address is right
+	needed     atomic.Int64 // the timeout that the last successful call needed; the next one begins with it
 
 	allowStale   bool
 	onStale      func(string)
@@ -127,9 +134,7 @@ func New(o Options) (*Client, error) {
 		DisableCompression:    true, // lengths and checksums are those of the content
 		WriteBufferSize:       64 << 10,
 		ReadBufferSize:        64 << 10,
-	}
-	if o.Authorities != nil || o.Certificate != nil {
-		transport.TLSClientConfig = &tls.Config{RootCAs: o.Authorities, MinVersion: tls.VersionTLS12}
+		TLSClientConfig:       &tls.Config{RootCAs: o.Authorities, MinVersion: tls.VersionTLS12},
 	}
 	if o.Certificate != nil {
 		transport.TLSClientConfig.Certificates = []tls.Certificate{*o.Certificate}
@@ -139,24 +144,32 @@ func New(o Options) (*Client, error) {
 		servers: nodes, life: life, end: end, learns: o.Learn, tenant: o.Tenant, token: o.Token, timeout: o.Timeout,
 		backOff: o.BackOff, onRetry: o.OnRetry, agent: o.UserAgent, words: o.Words,
 		allowStale: o.AllowStale, onStale: o.OnStale, staleTimeout: cmp.Or(o.StaleTimeout, o.Timeout),
-		http: &http.Client{
-			Transport: transport,
-			// The API never redirects; following one would send data somewhere else.
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
+		http: newHTTPClient(transport), peers: newPeers(o.NoSpread, transport),
+		ahead: make(slots, maxPiecesAhead), extraParts: make(slots, maxExtraParts),
 	}}, nil
+}
+
+func newHTTPClient(transport *http.Transport) *http.Client {
+	return &http.Client{
+		Transport: transport,
+		// The API never redirects; following one would send data somewhere else.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 // positive returns an option if it is above zero, and otherwise its default.
 func positive[T ~int | ~int64](option, standard T) T { return cmp.Or(max(option, 0), standard) }
 
 // Server returns the address of the server in use.
-func (c *Client) Server() string { return c.servers.now().String() }
+func (c *Client) Server() string { return c.servers.now().url.String() }
 
 // Close drops idle connections.
 func (c *Client) Close() {
 	c.end()
 	c.http.CloseIdleConnections()
+	for _, p := range c.peers.list() {
+		p.http.CloseIdleConnections()
+	}
 }
 
 // checkToken refuses characters that cannot be sent in a header. Only the server can validate the token.
@@ -207,11 +220,34 @@ type call struct {
 	body   func() (io.Reader, error)
 	length int64    // of the body; -1: unknown
 	server *url.URL // target of the last attempt
+	route  *route   // nil: it goes to the server in use
+	watch  *watch   // of the current attempt, if the call carries content
 }
 
 // send makes one attempt. The answer's body is open unless err is set; a
-// status of 300 and above becomes an error.
+// status of 300 and above becomes an error, except for locations that the call has asked for.
 func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
+	p, began := c.peers.pick(k.route), time.Now()
+	if p == nil {
+		s := c.servers.now()
+		return c.sendTo(ctx, k, s.url, cmp.Or(s.http, c.http), c.allowStale)
+	}
+	resp, err := c.sendTo(ctx, k, p.url, p.http, false) // the server in use may have a master
+	if err != nil {
+		c.peers.release(p)
+		return nil, err
+	}
+	resp.Body = &peerBody{
+		ReadCloser: resp.Body, peers: c.peers, peer: p, route: k.route, size: resp.ContentLength,
+		waited: time.Since(began),
+	}
+	return resp, nil
+}
+
+func (c *Client) sendTo(
+	ctx context.Context, k *call, server *url.URL, client *http.Client, allowStale bool,
+) (*http.Response, error) {
+	k.watch.probeWith(func() bool { return isReady(ctx, client, server) })
 	var body io.Reader
 	if k.body != nil {
 		var err error
@@ -219,7 +255,7 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 			return nil, err
 		}
 	}
-	k.server = c.servers.now()
+	k.server = server
 	u := *k.server
 	u.Path, u.RawPath = basePath+k.path, basePath+escapePath(k.path)
 	u.RawQuery = k.query.Encode()
@@ -227,11 +263,11 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 		u.RawQuery = strings.TrimPrefix(u.RawQuery+"&release="+url.QueryEscape(c.release), "&")
 	}
 	var connected atomic.Bool
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
 		connected.Store(true)
 		c.connected.Store(true)
 	}})
-	req, err := http.NewRequestWithContext(ctx, k.method, u.String(), body)
+	req, err := http.NewRequestWithContext(traced, k.method, u.String(), body)
 	if err != nil {
 		return nil, model.Errorf(model.CodeInvalidArgument, k.op, "cannot make the request: %w", err)
 	}
@@ -254,22 +290,23 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 			req.Header.Set("Expect", "100-continue")
 		}
 	}
-	resp, err := c.http.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		f := c.transportError(ctx, k, err)
 		f.stalled = connected.Load() && errors.Is(context.Cause(ctx), errStalled)
+		f.costly = connected.Load() && k.length >= spreadBytes
 		return nil, f
 	}
 	if c.learns {
-		c.learn()
+		c.learned.Do(func() { time.AfterFunc(learnAfter, func() { c.discover(c.life, discoverBytes) }) })
 	}
 	if isUnchecked(resp) && resp.StatusCode < 500 && k.needsCheck() { // a 404 or 412 may be out of date, too
-		if err := c.checkStale(k); err != nil {
+		if err := c.checkStale(k, allowStale); err != nil {
 			_ = resp.Body.Close()
 			return nil, err
 		}
 	}
-	if resp.StatusCode >= 300 {
+	if resp.StatusCode > 300 || resp.StatusCode == http.StatusMultipleChoices && !k.query.Has("locate") {
 		defer resp.Body.Close()
 		return nil, c.answerError(k, resp)
 	}

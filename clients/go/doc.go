@@ -26,8 +26,11 @@
 // *model.Error of tiercel/cluster/model, and model.CodeOf returns their code, such as
 // model.CodeNotFound.
 //
-// Options.Timeout limits every call: the whole of a call without a body, the time that a transfer may stall, and the
-// time spent on retries without progress. An upload or download fails if its checksum cannot be confirmed.
+// Options.Timeout limits the time that a call may go without progress, retries included. An upload or download fails if
+// its checksum cannot be confirmed.
+//
+// Large transfers are spread over the nodes in the server's datacenter, and downloads read from the nodes that hold
+// the content, with at most 64 MiB of buffers. Options.NoSpread turns that off. See "Large transfers" in docs/api.md.
 //
 // The client retries 429, 502, 503, 504 and broken connections, with back-off and Retry-After, and only where a second
 // attempt cannot apply twice. Uploads carry an Idempotency-Key; deletes and reads repeat harmlessly; moves, copies and
@@ -46,10 +49,11 @@
 // when all have failed. All calls then stay with the server that answers. With Options.Learn
 // a client that is in use for a while learns the other nodes of the cluster from the first.
 // The token goes only to servers that Options.Server names, or that one of them named, over
-// the same scheme.
+// the same scheme and after the connection has shown the node's id. An overloaded server
+// causes a pause instead, and a transfer that stands still waits while its node is ready.
 //
 // A server that refuses an upload may close the connection before it has read the body. The
 // client looks for its answer before it reports the failure to write (conn.go).
 //
-// Read first: client.go (one attempt), retry.go, servers.go, put.go, get.go, order.go.
+// Read first: client.go (one attempt), retry.go, servers.go, put.go, get.go, order.go, peers.go, route.go.
 package tiercel

@@ -35,8 +35,10 @@ type failure struct {
 	server      *url.URL // where it happened; nil if no server was involved
 	// elsewhere: another server may do better, also where again is false.
 	elsewhere bool
-	// unfit: the server is reachable but unusable.
-	unfit bool
+	// busy: the server asks for a pause. Another server would add to the load of the same cluster.
+	busy bool
+	// costly: the request has a large body.
+	costly bool
 	// stalled: the server accepted the connection, but did not begin its answer in time.
 	stalled bool
 	// stale: the server has no master, and its response was unchecked.
@@ -111,32 +113,32 @@ func (c *Client) transportError(ctx context.Context, k *call, err error) *failur
 		f.ambiguous, f.unreachable, f.elsewhere = false, true, true
 		f.err = c.errorf(model.CodeUnavailable, op, "cannot connect to %s: %w", server, rootCause(err))
 	case errors.As(err, &name):
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeUnauthenticated, op,
 			"the certificate that answers at %s is for other names: %s. Use one of them in Options.Server, "+
 				"or make a certificate with this name, too ('tiercel certs node --names')",
 			server, strings.Join(certificateNames(name.Certificate), ", "))
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeUnauthenticated, op, "the certificate of %s has expired or is not valid yet (%s); "+
 			"replace it on that node ('tiercel certs node --help'), or set this machine's clock", server,
 			invalid.Detail)
 	case errors.As(err, &certificate):
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeUnauthenticated, op,
 			"the certificate of %s is not trusted; name its certificate authority in Options.Authorities: %w",
 			server, certificate.Err)
 	case strings.Contains(err.Error(), "remote error: tls: "):
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeUnauthenticated, op,
 			"%s refuses this client's certificate, or requires one: %w; see Options.Certificate, "+
 				"and whether this is the port for clients (--http)", server, rootCause(err))
 	case strings.Contains(err.Error(), "malformed HTTP"):
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeInvalidArgument, op,
 			"the server at %s speaks another protocol; a node has two ports, and clients use that of --http", server)
 	case strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		f.again, f.ambiguous, f.unfit = false, false, true
+		f.again, f.ambiguous = false, false
 		f.err = c.errorf(model.CodeInvalidArgument, op, "%s does not speak TLS; use http://", server)
 	default:
 		f.err = c.errorf(model.CodeOutcomeUnknown, op, "the connection to %s broke: %w", server, rootCause(err))
@@ -231,6 +233,8 @@ func (c *Client) answerError(k *call, resp *http.Response) error {
 	case http.StatusInternalServerError:
 		f.ambiguous = e.Code != model.CodeCorrupt
 	}
+	f.costly = k.length >= spreadBytes
+	f.busy = f.again && (e.Code == model.CodeOverloaded || f.costly && e.RetryAfter > 0 && e.Code != model.CodeNoMaster)
 	return f
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"net/http"
 	"net/url"
@@ -140,7 +141,7 @@ func (c *Client) transferOnServer(
 	return c.within(ctx, timeout, k, false, nil)
 }
 
-// simple performs a call whose answer is small, within Timeout as a whole.
+// simple performs a call whose answer is small. All its attempts end after Timeout without a byte of it.
 func (c *Client) simple(ctx context.Context, k *call, repeatable bool, use func(*http.Response) error) error {
 	return c.within(ctx, c.timeout, k, repeatable, use)
 }
@@ -148,14 +149,13 @@ func (c *Client) simple(ctx context.Context, k *call, repeatable bool, use func(
 func (c *Client) within(
 	ctx context.Context, limit time.Duration, k *call, repeatable bool, use func(*http.Response) error,
 ) error {
-	whole, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+	whole, all := newWatch(ctx, limit, context.DeadlineExceeded)
+	defer all.stop()
 	return c.repeat(whole, k.op, repeatable, func(timeout time.Duration) (bool, error) {
-		ctx := whole
+		ctx, one := whole, all
 		if repeatable {
-			var end context.CancelFunc
-			ctx, end = context.WithTimeoutCause(whole, timeout, errStalled)
-			defer end()
+			ctx, one = newWatch(whole, timeout, errStalled)
+			defer one.stop()
 		}
 		resp, err := c.send(ctx, k)
 		if err != nil {
@@ -165,6 +165,7 @@ func (c *Client) within(
 		if use == nil {
 			return false, nil
 		}
+		resp.Body = io.NopCloser(&watched{Reader: &watched{Reader: resp.Body, watch: one}, watch: all})
 		return false, c.explained(ctx, k, use(resp))
 	})
 }

@@ -71,9 +71,9 @@ type gathering struct {
 
 // once asks for the files that are left.
 func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
-	ctx, w := newWatch(ctx, timeout)
-	defer w.stop()
 	k := &call{op: "read files", method: http.MethodPost, path: "/batch/read"}
+	ctx, w := g.c.watchTransfer(ctx, k, timeout)
+	defer w.stop()
 	if err := k.carryJSON(api.BatchRead{Paths: g.paths}); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (g *gathering) once(ctx context.Context, timeout time.Duration) error {
 			return g.c.transportError(ctx, k, err)
 		}
 		if h.PAXRecords[paxUnchecked] != "" {
-			if err := g.c.checkStale(k); err != nil {
+			if err := g.c.checkStale(k, g.c.allowStale); err != nil {
 				return err
 			}
 		}

@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"tiercel/cluster/model"
@@ -66,6 +69,7 @@ func (c *Client) GetVersion(
 	}
 	d := &download{
 		c: c, op: op, path: path, version: version, sink: sink, at: from, inherited: from.Bytes > 0, progress: progress,
+		route: &route{small: true},
 	}
 	progress(from.Bytes)
 	err := c.repeat(ctx, op, true, func(timeout time.Duration) (bool, error) {
@@ -91,6 +95,8 @@ type download struct {
 	inherited bool
 	restarts  int
 	progress  func(int64)
+	route     *route
+	ranges    []api.Location // nil: the holders are not known
 }
 
 // attempt requests the missing bytes. It starts over if the file has been replaced.
@@ -110,18 +116,24 @@ func (d *download) attempt(ctx context.Context, timeout time.Duration) error {
 		}
 		d.progress(-d.at.Bytes)
 		d.at, d.info, d.inherited = Resume{}, Info{}, false
+		d.ranges, d.route = nil, &route{small: true}
 	}
 }
 
 var errChanged = errors.New("the file is another version now")
 
-func (d *download) once(ctx context.Context, timeout time.Duration) error {
-	ctx, w := newWatch(ctx, timeout)
-	defer w.stop()
-	k := &call{
-		op: d.op, method: http.MethodGet, path: "/files" + d.path, query: versionQuery(d.version),
-		header: http.Header{},
+func (d *download) call(r *route) *call {
+	k := &call{op: d.op, method: http.MethodGet, path: "/files" + d.path, header: http.Header{}, route: r}
+	if k.query = versionQuery(d.version); k.query == nil {
+		k.query = url.Values{}
 	}
+	return k
+}
+
+func (d *download) once(parent context.Context, timeout time.Duration) error {
+	k := d.call(d.route)
+	ctx, w := d.c.watchTransfer(parent, k, timeout)
+	defer w.stop()
 	if d.at.Bytes > 0 {
 		if err := d.learnChecksum(ctx); err != nil {
 			return err
@@ -129,7 +141,7 @@ func (d *download) once(ctx context.Context, timeout time.Duration) error {
 		k.header.Set("Range", "bytes="+strconv.FormatInt(d.at.Bytes, 10)+"-")
 		k.header.Set("If-Match", d.at.ETag)
 	}
-	resp, err := d.c.send(ctx, k)
+	resp, err := d.open(ctx, k)
 	if err != nil {
 		code := model.CodeOf(err)
 		if d.at.Bytes > 0 && (code == model.CodePreconditionFailed || code == model.CodeRangeNotSatisfiable) {
@@ -141,7 +153,7 @@ func (d *download) once(ctx context.Context, timeout time.Duration) error {
 	if err := d.begin(resp); err != nil {
 		return err
 	}
-	if err := d.copy(ctx, k, w, resp.Body); err != nil {
+	if err := d.copy(parent, ctx, k, resp.Body); err != nil {
 		return err
 	}
 	err = d.verify()
@@ -149,6 +161,31 @@ func (d *download) once(ctx context.Context, timeout time.Duration) error {
 		return errChanged // the bytes from the earlier run are the likely cause
 	}
 	return err
+}
+
+// open sends the request for the missing bytes. If the server responds with their locations, it asks a holder.
+func (d *download) open(ctx context.Context, k *call) (*http.Response, error) {
+	if d.ranges == nil && d.c.peers.wantLocations() {
+		k.query.Set("locate", "true")
+	}
+	resp, err := d.c.send(ctx, k)
+	if err != nil || resp.StatusCode != http.StatusMultipleChoices {
+		return resp, err
+	}
+	var found api.Locations
+	body := resp.Body
+	resp.Body = io.NopCloser(&watched{Reader: body, watch: k.watch})
+	err = decodeJSON(ctx, k.op, resp, &found)
+	_ = body.Close()
+	if err != nil {
+		return nil, d.c.explained(ctx, k, err)
+	}
+	k.watch.pause()
+	d.c.discover(ctx, discoverBytes)
+	k.watch.moved()
+	d.ranges, *d.route = found.Ranges, route{holders: pieceAt(found.Ranges, d.at.Bytes, math.MaxInt64).holders}
+	k.query.Del("locate")
+	return d.c.send(ctx, k)
 }
 
 // learnChecksum asks for the checksum of the whole file unless it is known: the answer
@@ -201,32 +238,65 @@ func (d *download) begin(resp *http.Response) error {
 	return nil
 }
 
-func (d *download) copy(ctx context.Context, k *call, w *watch, body io.Reader) error {
-	buffer := make([]byte, min(copyBufferBytes, max(512, d.info.SizeBytes-d.at.Bytes+1)))
-	for {
-		n, err := body.Read(buffer)
-		if n > 0 {
-			w.pause() // the sink may block
-			written, werr := d.sink.Write(buffer[:n])
-			w.moved()
-			d.at.CRC = UpdateChecksum(d.at.CRC, buffer[:written])
-			d.at.Bytes += int64(written)
-			d.progress(int64(written))
-			if werr != nil {
-				return d.c.transportError(ctx, k, &localError{werr})
+// copy writes the rest of the file. It reads the response to k until it can use several nodes. ctx is that of k, and
+// parent that of the download.
+func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) error {
+	for split := false; d.at.Bytes < d.info.SizeBytes; {
+		rest := d.info.SizeBytes - d.at.Bytes
+		if !split && rest > 2*pieceBytes && d.ranges != nil && d.c.peers.width() > 0 {
+			if b, ok := body.(*peerBody); ok {
+				body = b.detach()
 			}
+			if err := d.copyPieces(parent, k.watch, body); err != nil {
+				return err
+			}
+			split = true
+			continue
 		}
-		if err == io.EOF {
-			break
-		}
+		n, err := d.c.receive(ctx, k, d, body, min(rest, pieceBytes))
 		if err != nil {
-			return d.c.transportError(ctx, k, err)
+			return err
 		}
-	}
-	if d.at.Bytes < d.info.SizeBytes {
-		return d.c.transportError(ctx, k, io.ErrUnexpectedEOF)
+		if n < discoverBytes || d.ranges != nil { // large content without locations cannot be spread
+			d.c.discover(ctx, n)
+		}
 	}
 	return nil
+}
+
+// Write appends to the sink.
+func (d *download) Write(p []byte) (int, error) {
+	n, err := d.sink.Write(p)
+	d.at.CRC = UpdateChecksum(d.at.CRC, p[:n])
+	d.at.Bytes += int64(n)
+	d.progress(int64(n))
+	return n, err
+}
+
+var copyBuffers = sync.Pool{New: func() any { return new([copyBufferBytes]byte) }}
+
+// receive copies length bytes of the response to k, and returns how many it has written.
+func (c *Client) receive(ctx context.Context, k *call, dst io.Writer, body io.Reader, length int64) (int64, error) {
+	buffer := copyBuffers.Get().(*[copyBufferBytes]byte)
+	defer copyBuffers.Put(buffer)
+	for copied := int64(0); ; {
+		n, err := body.Read(buffer[:min(copyBufferBytes, length-copied)])
+		if n > 0 {
+			k.watch.pause() // the sink may block
+			_, failed := dst.Write(buffer[:n])
+			k.watch.moved()
+			if failed != nil {
+				return copied, c.transportError(ctx, k, &localError{failed})
+			}
+			copied += int64(n)
+		}
+		if copied == length {
+			return copied, nil
+		}
+		if err != nil {
+			return copied, c.transportError(ctx, k, err)
+		}
+	}
 }
 
 func (d *download) verify() error {

@@ -56,7 +56,8 @@ func batchCall(o *WriterOptions) *call {
 func (c *Client) postOnce(
 	ctx context.Context, timeout time.Duration, k *call, body []byte,
 ) (answer api.BatchAnswer, err error) {
-	ctx, w := newWatch(ctx, timeout)
+	c.spreadBody(ctx, k, int64(len(body)))
+	ctx, w := c.watchTransfer(ctx, k, timeout)
 	defer w.stop()
 	k.length = int64(len(body))
 	k.body = func() (io.Reader, error) { return &watched{Reader: bytes.NewReader(body), watch: w}, nil }

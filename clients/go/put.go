@@ -29,11 +29,13 @@ type Source struct {
 	Open func() (io.ReadCloser, error)
 	// Spent, if not nil, reports whether Open would fail from now on.
 	Spent func() bool
+	// At, if not nil, reads the same content at any offset. It lets Put send large content to several nodes.
+	At io.ReaderAt
 }
 
 // BytesSource is content in memory.
 func BytesSource(p []byte) Source {
-	return Source{Size: int64(len(p)), Open: func() (io.ReadCloser, error) {
+	return Source{Size: int64(len(p)), At: bytes.NewReader(p), Open: func() (io.ReadCloser, error) {
 		return io.NopCloser(bytes.NewReader(p)), nil
 	}}
 }
@@ -50,7 +52,7 @@ type PutOptions struct {
 	// only where there is none. Otherwise the error is precondition_failed.
 	IfMatch, IfNoneMatch string
 	// Progress is told of bytes sent; a negative count takes back those of an
-	// attempt that failed. UploadFile calls it concurrently.
+	// attempt that failed. It may be called concurrently.
 	Progress func(bytes int64)
 }
 
@@ -73,6 +75,15 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 	if o.Progress == nil {
 		o.Progress = func(int64) {}
 	}
+	// Conditions stay with one request, which the server can refuse before its body.
+	if src.At != nil && src.Size > 2*partBytes && o.IfMatch+o.IfNoneMatch == "" {
+		c.discover(ctx, src.Size)
+		if c.peers.width() > 0 {
+			if receipt, err := c.putInParts(ctx, path, src, o); !NeedsOnePut(err) {
+				return receipt, err
+			}
+		}
+	}
 	o.setConditions(k.header)
 	return c.sendContent(ctx, k, src, o.Progress)
 }
@@ -86,6 +97,9 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress 
 		}
 		k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, content)))
 		src = BytesSource(content)
+	}
+	if src.Spent == nil { // otherwise a peer that fails could not be left
+		c.spreadBody(ctx, k, src.Size)
 	}
 	var receipt api.Receipt
 	err := c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
@@ -147,7 +161,7 @@ var errShrunk = errors.New("the file became shorter while it was read")
 func (c *Client) putOnce(
 	ctx context.Context, timeout time.Duration, k call, src Source, progress func(int64),
 ) (receipt api.Receipt, err error) {
-	ctx, w := newWatch(ctx, timeout)
+	ctx, w := c.watchTransfer(ctx, &k, timeout)
 	defer w.stop()
 	sent := &sending{size: src.Size, watch: w, progress: progress}
 	if src.Size == 0 {

@@ -13,6 +13,8 @@ const (
 	maxBackOff = 5 * time.Second
 	// maxStalls is after how many stalled attempts a call may give up without having tried every server.
 	maxStalls = 5
+	// maxHastyResends is how often a call sends a large body again without a pause.
+	maxHastyResends = 2
 )
 
 var errStalled = errors.New("no byte moved in time")
@@ -26,11 +28,11 @@ type attempt func(timeout time.Duration) (progress bool, err error)
 func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try attempt) error {
 	var failingSince, staleSince time.Time
 	var last *failure // of an attempt that was answered
-	pause, elsewhere := c.backOff, 0
+	pause, elsewhere, resends := c.backOff, 0, 0
 	needed, stalls := max(firstStallTimeout, time.Duration(c.needed.Load())), 0
 	for number := 1; ; number++ {
-		began := time.Now()
-		progress, err := try(min(c.timeout, max(needed, c.stallTimeout(number))))
+		began, timeout := time.Now(), min(c.timeout, max(needed, c.stallTimeout(number)))
+		progress, err := try(timeout)
 		if err == nil {
 			c.needed.Store(int64(min(needed, 2*time.Since(began))))
 			return nil
@@ -42,8 +44,11 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		if !errors.As(err, &f) {
 			return err
 		}
-		if f.unfit && c.servers.forget(f.server) {
-			continue // the user named others
+		if f.costly {
+			resends++
+		}
+		if c.peers.avoid(f) {
+			continue // its route limits how often
 		}
 		if !f.again && !f.elsewhere {
 			return err
@@ -61,13 +66,16 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 		switch {
 		case progress: // some time before now
 			failingSince, pause, elsewhere, stalls = now, c.backOff, 0, 0
-		case failingSince.IsZero():
-			failingSince = began
+		case failingSince.IsZero() && f.err.Code == model.CodeDeadlineExceeded:
+			failingSince = now.Add(-min(timeout, now.Sub(began)))
+		case failingSince.IsZero(): // a long upload may have advanced until now
+			failingSince = now
 		}
 		if f.stalled { // the whole cluster may be slow, and each repeat adds to its load
 			needed, stalls = min(c.timeout, 2*needed), stalls+1
 		}
-		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && stalls < maxStalls {
+		immediate := !f.busy && stalls < maxStalls && (!f.costly || resends <= maxHastyResends)
+		if f.server != nil && c.servers.leave(f.server) && elsewhere+1 < c.servers.count() && immediate {
 			elsewhere++
 			c.onRetry(err, 0)
 			continue
@@ -77,6 +85,9 @@ func (c *Client) repeat(ctx context.Context, op string, repeatable bool, try att
 			return c.unreached(last)
 		}
 		wait := max(jitter(pause), f.err.RetryAfter)
+		if f.busy { // clients that were refused together must not return together
+			wait = f.err.RetryAfter + jitter(pause)
+		}
 		pause = min(2*pause, maxBackOff)
 		next := now.Add(wait)
 		if next.Sub(failingSince) > c.timeout || last.stale && next.Sub(staleSince) > c.staleTimeout {
@@ -129,30 +140,4 @@ func gaveUp(op string, f *failure, attempts int) error {
 	g.err = model.Errorf(f.err.Code, op, "gave up after %d attempts; the last: %s", attempts, f.err.Message)
 	g.err.Details, g.err.Err = f.err.Details, f.err.Err
 	return &g
-}
-
-// A watch cancels an attempt during which no byte has moved for limit.
-type watch struct {
-	timer  *time.Timer
-	limit  time.Duration
-	cancel context.CancelCauseFunc
-}
-
-// newWatch returns a context for one attempt. stop must be called at its end.
-func newWatch(ctx context.Context, limit time.Duration) (context.Context, *watch) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	w := &watch{limit: limit, cancel: cancel}
-	w.timer = time.AfterFunc(limit, func() { cancel(errStalled) })
-	return ctx, w
-}
-
-// moved notes that bytes have moved.
-func (w *watch) moved() { w.timer.Reset(w.limit) }
-
-// pause suspends the watch until bytes move again.
-func (w *watch) pause() { w.timer.Stop() }
-
-func (w *watch) stop() {
-	w.timer.Stop()
-	w.cancel(nil)
 }

@@ -3,9 +3,7 @@ package tiercel
 import (
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,7 +12,6 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
-	"tiercel/httpapi/api"
 )
 
 const (
@@ -27,13 +24,17 @@ const (
 )
 
 // servers are the nodes that a client may speak to: those that the user named, and then
-// the others of their cluster. All calls use the same one until it fails.
+// the others of their cluster. Calls without a route use the same one until it fails.
 type servers struct {
 	mu      sync.Mutex
-	all     []*url.URL
+	all     []server
 	named   int // the first named entries come from the user
 	current int
-	learned bool
+}
+
+type server struct {
+	url  *url.URL
+	http *http.Client // that of its peer; nil if the user named it
 }
 
 func parseServers(text string) (*servers, error) {
@@ -43,13 +44,13 @@ func parseServers(text string) (*servers, error) {
 		if err != nil {
 			return nil, err
 		}
-		s.all = append(s.all, u)
+		s.all = append(s.all, server{url: u})
 	}
 	s.named = len(s.all)
 	return s, nil
 }
 
-func (s *servers) now() *url.URL {
+func (s *servers) now() server {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.all[s.current]
@@ -66,43 +67,26 @@ func (s *servers) count() int {
 func (s *servers) leave(from *url.URL) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.all[s.current] == from {
+	if s.all[s.current].url == from {
 		s.current = (s.current + 1) % len(s.all)
 	}
 	return len(s.all) > 1
 }
 
-// forget drops a server that the user did not name, and reports whether it did.
-func (s *servers) forget(u *url.URL) bool {
+// setLearned replaces the servers that the user did not name. The server in use stays if it is among them.
+func (s *servers) setLearned(learned []*peer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.Index(s.all, u)
-	if i < s.named {
-		return false
-	}
-	s.all = slices.Delete(s.all, i, i+1)
-	s.current = 0
-	return true
-}
-
-// add adds the addresses that a server reported. Since they get the token, they must use that server's scheme, and may
-// be loopback only if it is.
-func (s *servers) add(source *url.URL, addresses []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, text := range addresses {
-		u, err := parseServer(text)
-		if err != nil || u.Scheme != source.Scheme || isLoopback(u) && !isLoopback(source) {
-			continue
-		}
-		if !slices.ContainsFunc(s.all, func(known *url.URL) bool { return known.Host == u.Host }) {
-			s.all = append(s.all, u)
+	inUse := s.all[s.current]
+	s.all = s.all[:s.named]
+	for _, p := range learned {
+		if p.http == inUse.http {
+			s.all = append(s.all, inUse)
+		} else if !slices.ContainsFunc(s.all, func(known server) bool { return known.url.Host == p.url.Host }) {
+			s.all = append(s.all, server{new(*p.url), p.http}) // a copy, because p.url marks attempts with a route
 		}
 	}
-}
-
-func isLoopback(u *url.URL) bool {
-	return u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	s.current = max(0, slices.Index(s.all, inUse))
 }
 
 // names lists the servers for a message.
@@ -111,42 +95,9 @@ func (s *servers) names() string {
 	defer s.mu.Unlock()
 	names := make([]string, len(s.all))
 	for i, u := range s.all {
-		names[i] = u.String()
+		names[i] = u.url.String()
 	}
 	return strings.Join(names, ", ")
-}
-
-// learn asks for the other nodes of the cluster, once, when the client has been in use for a while. If the token may
-// not list them, the client keeps the servers that the user named.
-func (c *Client) learn() {
-	c.servers.mu.Lock()
-	first := !c.servers.learned
-	c.servers.learned = true
-	c.servers.mu.Unlock()
-	if !first {
-		return
-	}
-	time.AfterFunc(learnAfter, func() {
-		ctx, cancel := context.WithTimeout(c.life, firstStallTimeout)
-		defer cancel()
-		k := &call{op: "workers", method: http.MethodGet, path: "/cluster/workers"}
-		resp, err := c.send(ctx, k)
-		if err != nil {
-			return
-		}
-		defer resp.Body.Close()
-		var list api.WorkerList
-		if json.NewDecoder(resp.Body).Decode(&list) != nil {
-			return
-		}
-		var addresses []string
-		for _, w := range list.Workers {
-			if w.HTTPAddress != nil && w.State == "healthy" {
-				addresses = append(addresses, *w.HTTPAddress)
-			}
-		}
-		c.servers.add(k.server, addresses)
-	})
 }
 
 // stallTimeout is the least time that attempt number may stand still before another server is tried.

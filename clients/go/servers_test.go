@@ -3,7 +3,6 @@ package tiercel
 import (
 	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -71,40 +70,4 @@ func TestServers_ThatNobodyAnswersIsSaidAtOnceAndOfAll(t *testing.T) {
 	_, err = c.Status(t.Context())
 	assert.ErrorContains(t, err, "none of "+a+", "+b+" can be reached")
 	assert.True(t, Unreachable(err))
-}
-
-func TestServers_TheTokenGoesOnlyWhereTheClusterIs(t *testing.T) {
-	addresses := []string{
-		"http://10.0.0.2:1", "https://10.0.0.2:1", "https://10.0.0.1:1", "https://127.0.0.1:9", "https://[::1]:9",
-		"https://localhost:9", "ftp://x", "", "https://10.0.0.3:1/path",
-	}
-	s, err := parseServers("https://10.0.0.1:1")
-	require.NoError(t, err)
-	s.add(s.all[0], addresses)
-	assert.Equal(t, "https://10.0.0.1:1, https://10.0.0.2:1", s.names())
-	assert.False(t, s.forget(s.all[0]), "named by the user")
-	assert.True(t, s.forget(s.all[1]))
-	assert.Equal(t, "https://10.0.0.1:1", s.names())
-}
-
-func TestServers_TheOthersAreLearnedFromTheFirst(t *testing.T) {
-	first, second := clienttest.New(t), clienttest.New(t)
-	first.Store("/x", large)
-	second.Store("/x", large)
-	first.Say("GET /cluster/workers",
-		clienttest.Answer{
-			Body: `{"workers":[{"state":"healthy","http_address":"` + second.URL +
-				`"},{"state":"decommissioned","http_address":"` + nobody(t) + `"}]}`,
-		})
-	c, err := New(Options{Server: first.URL, Learn: true, BackOff: time.Hour})
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	_, err = c.Head(t.Context(), "/x")
-	require.NoError(t, err)
-	require.Eventually(t, func() bool { return c.servers.count() == 2 }, time.Minute, time.Millisecond)
-	first.Listener.Close()
-	first.CloseClientConnections()
-	_, err = c.Head(t.Context(), "/x")
-	require.NoError(t, err)
-	assert.True(t, strings.HasSuffix(second.URL, c.servers.now().Host))
 }

@@ -19,7 +19,9 @@ func isUnchecked(resp *http.Response) bool {
 // needsCheck reports whether a call is a read whose result cannot show that it is unchecked. The calls that diagnose a
 // cluster without a master have the field Unchecked instead.
 func (k *call) needsCheck() bool {
-	for _, diagnostic := range []string{"/cluster/status", "/cluster/workers", "/cluster/jobs", "/cluster/events"} {
+	for _, diagnostic := range []string{
+		"/cluster/status", "/cluster/workers", "/cluster/jobs", "/cluster/events", "/nodes",
+	} {
 		if strings.HasPrefix(k.path, diagnostic) {
 			return false
 		}
@@ -27,11 +29,11 @@ func (k *call) needsCheck() bool {
 	return k.method == http.MethodGet || k.method == http.MethodHead || k.path == "/batch/read"
 }
 
-// checkStale handles an unchecked response. It warns and returns nil with Options.AllowStale. Otherwise it returns a
+// checkStale handles an unchecked response. It warns and returns nil if that is allowed. Otherwise it returns a
 // failure that is retried like any other no_master.
-func (c *Client) checkStale(k *call) error {
+func (c *Client) checkStale(k *call, allowed bool) error {
 	problem := k.server.String() + " has no master, so its data may be out of date"
-	if c.allowStale {
+	if allowed {
 		now, last := time.Now(), c.warnedStale.Load()
 		if (last == nil || now.Sub(*last) >= staleWarningEvery) && c.warnedStale.CompareAndSwap(last, &now) {
 			c.onStale(problem)

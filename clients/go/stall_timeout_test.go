@@ -24,9 +24,16 @@ type slowCluster struct {
 	cutOff int // so many of the next requests get no connection
 	frozen int // so many of the next requests get no answer
 	sent   int
+	ready  bool // the nodes pass probes
 }
 
 func (s *slowCluster) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/readyz" {
+		if !s.ready {
+			return nil, io.EOF
+		}
+		return httptest.NewRecorder().Result(), nil
+	}
 	delay := s.delay
 	if s.cutOff > 0 || s.frozen > 0 {
 		delay = time.Hour
@@ -69,6 +76,20 @@ func TestStallTimeout_OnlyTheFirstPartIsRepeatedOnASlowCluster(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStallTimeout_AnUploadWaitsWhileItsNodeIsReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowCluster{delay: 50 * time.Second, ready: true}
+		put := s.connect(t, 3)
+		require.NoError(t, put())
+		assert.Equal(t, 1, s.sent, "backpressure causes no resend")
+
+		began := time.Now()
+		s.delay, s.frozen = 0, 1
+		require.NoError(t, put())
+		assert.Equal(t, DefaultTimeout, time.Since(began), "a ready node that never responds is left, too")
+	})
 }
 
 func TestStallTimeout_FailingNodesAreStillLeftSoon(t *testing.T) {

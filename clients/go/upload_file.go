@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/model"
@@ -23,7 +23,10 @@ const (
 	// 10,000 parts hold the largest file.
 	partBytes    = 16 << 20
 	partsOfASize = 128
-	partsAtOnce  = 2
+	// An upload sends partsAtOnce parts at a time, or one for each node if that is more. The uploads of a client share
+	// maxExtraParts for that.
+	partsAtOnce   = 2
+	maxExtraParts = 6
 )
 
 // MetaModified is the metadata entry with the modification time of a local file.
@@ -57,12 +60,48 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 	if err != nil {
 		return api.Receipt{}, err
 	}
-	receipt, err := u.storeFile(ctx, f, before)
+	receipt, err := u.store(ctx, cutParts(f, before.Size()), func() error {
+		after, err := f.Stat()
+		if err == nil && (after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime())) {
+			return ErrFileChanged
+		}
+		return err
+	})
 	code := model.CodeOf(err)
 	if errors.Is(err, ErrFileChanged) || code == model.CodeQuotaExceeded || code == model.CodePreconditionFailed {
 		_ = c.AbortUpload(ctx, u.id) // it only frees the space before the upload expires
 	}
 	return receipt, err
+}
+
+// putInParts stores src through an upload that nobody resumes. After a failure it takes back the progress.
+func (c *Client) putInParts(ctx context.Context, path string, src Source, o PutOptions) (api.Receipt, error) {
+	var moved atomic.Int64
+	progress := o.Progress
+	o.Progress = func(bytes int64) {
+		moved.Add(bytes)
+		progress(bytes)
+	}
+	u, err := c.BeginUpload(ctx, path, "", o)
+	if err != nil {
+		return api.Receipt{}, err
+	}
+	receipt, err := u.store(ctx, cutParts(src.At, src.Size), func() error { return nil })
+	if err != nil {
+		progress(-moved.Load())
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), firstStallTimeout)
+		defer cancel()
+		_ = c.AbortUpload(ctx, u.id) // it only frees the space before the upload expires
+	}
+	return receipt, err
+}
+
+// NeedsOnePut reports whether a single PUT may succeed where an upload in parts has failed: parts need quota in
+// addition to the file that they replace, an upload has less room for metadata, and a concurrent put of the same local
+// file shares the upload and may complete it first.
+func NeedsOnePut(err error) bool {
+	code := model.CodeOf(err)
+	return code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument || code == model.CodeNotFound
 }
 
 // resumeFile returns the upload of a local file. It replaces one that was begun with other attributes.
@@ -94,15 +133,12 @@ func cutParts(f io.ReaderAt, size int64) (parts []Source) {
 	return parts
 }
 
-// storeFile sends the parts and completes the upload. A part that the cluster has lost meanwhile is sent once more.
-func (u *Upload) storeFile(ctx context.Context, f *os.File, before os.FileInfo) (receipt api.Receipt, err error) {
-	parts, resent := cutParts(f, before.Size()), map[int]bool{}
+// store sends the parts, and completes the upload unless check fails. A part that the cluster has lost meanwhile is
+// sent once more.
+func (u *Upload) store(ctx context.Context, parts []Source, check func() error) (receipt api.Receipt, err error) {
+	resent := map[int]bool{}
 	for err = u.sendMissing(ctx, parts); ; {
-		after, failed := f.Stat()
-		if failed == nil && (after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime())) {
-			failed = ErrFileChanged
-		}
-		if err := cmp.Or(failed, err); err != nil {
+		if err := cmp.Or(check(), err); err != nil {
 			return api.Receipt{}, err
 		}
 		receipt, err = u.Complete(ctx, len(parts))
@@ -119,19 +155,29 @@ func (u *Upload) storeFile(ctx context.Context, f *os.File, before os.FileInfo) 
 func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	var senders sync.WaitGroup
-	for first := range partsAtOnce {
-		senders.Go(func() {
-			for i := first; i < len(parts) && ctx.Err() == nil; i += partsAtOnce {
-				if u.holds(i+1, parts[i]) {
-					u.o.Progress(parts[i].Size)
-				} else if err := u.PutPart(ctx, i+1, parts[i]); err != nil {
-					stop(err)
-				}
+	u.c.discover(ctx, parts[0].Size)
+	done, running := make(chan struct{}), 0
+	for next := 0; running > 0 || next < len(parts) && ctx.Err() == nil; {
+		more := next < len(parts) && ctx.Err() == nil
+		if !more || running >= partsAtOnce && (running >= u.c.peers.width() || !u.c.extraParts.take()) {
+			<-done
+			running--
+			if running >= partsAtOnce {
+				u.c.extraParts.give()
 			}
-		})
+			continue
+		}
+		number, src := next+1, parts[next]
+		next, running = next+1, running+1
+		go func() {
+			if u.holds(number, src) {
+				u.o.Progress(src.Size)
+			} else if err := u.PutPart(ctx, number, src); err != nil {
+				stop(err)
+			}
+			done <- struct{}{}
+		}()
 	}
-	senders.Wait()
 	return context.Cause(ctx)
 }
 

@@ -7,7 +7,10 @@ import (
 )
 
 // Health answers /healthz: the process is up.
-func Health(c *request.Call) error { return c.AnswerValue(map[string]string{"status": "ok"}) }
+func Health(c *request.Call) error {
+	c.HTTP.Response.Header.Set(api.HeaderNode, c.Env.Config.NodeID)
+	return c.AnswerValue(map[string]string{"status": "ok"})
+}
 
 // Ready answers /readyz: reads can be served, and with ?writes=true also writes. Unknown keys are ignored, because some
 // load balancers add their own.

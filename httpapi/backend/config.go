@@ -47,6 +47,8 @@ type Config struct {
 	Links Links
 	// Node answers the probes and init; nil: the probes follow Gateway.Ready, and init answers not_found.
 	Node Node
+	// NodeID identifies this node to clients.
+	NodeID string
 
 	// MaxHeaderBytes bounds the request line and all headers; it is also the
 	// read buffer of each connection. Default 24 KiB: metadata and a path at

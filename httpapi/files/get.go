@@ -35,12 +35,16 @@ type fileRead struct {
 	path    string // as the user names it
 	version uint64 // 0: the current one
 	receipt bool
+	locate  bool // large content is answered with its holders
 }
 
 // sendFile answers with a file as the headers and the query ask.
 func sendFile(c *request.Call, path string) (err error) {
 	read := fileRead{path: path}
 	if read.receipt, err = parse.HasFlag(c.Query, "receipt"); err != nil {
+		return err
+	}
+	if read.locate, err = parse.HasFlag(c.Query, "locate"); err != nil {
 		return err
 	}
 	var release *string
@@ -64,12 +68,17 @@ func sendStored(c *request.Call, read fileRead, path string) error {
 		return getReceipt(c, ctx, read, path)
 	}
 	for range MaxResolves {
-		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, false)
+		stat, err := StatVersion(ctx, c.Env.Gateway, tenant, path, read.version, read.locate)
 		if err != nil {
 			return err
 		}
 		c.SetConsistencyHeader(stat.Unchecked)
-		err = sendVersion(c, ctx, &Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}, &cond)
+		src := &Source{Gateway: c.Env.Gateway, Tenant: tenant, Path: path, Row: stat.Row}
+		if read.locate {
+			err = sendLocations(c, ctx, src, &cond, stat.Volumes)
+		} else {
+			err = sendVersion(c, ctx, src, &cond)
+		}
 		if err == nil && path != read.path { // a file of a release
 			c.HTTP.Response.Header.Set(api.HeaderContentID, releases.ContentID(stat.Row))
 		}

@@ -52,10 +52,15 @@ class Files(unittest.TestCase):
                         self.assertEqual(self.c.get("/files/source"), want)
 
     def test_a_large_body_is_sent_in_pieces_that_each_have_the_whole_timeout(self) -> None:
-        conn = mock.Mock()
-        _http._send(conn, bytes(5_000_000))
-        sizes = [len(call.args[0]) for call in conn.send.call_args_list]
-        self.assertEqual((sum(sizes), max(sizes)), (5_000_000, 1 << 20))
+        sock = mock.Mock(spec=["send"], send=mock.Mock(return_value=1000))
+        _http._send(sock, bytes(5000), watch=False)
+        self.assertEqual([5000, 4000, 3000, 2000, 1000], [len(call.args[0]) for call in sock.send.call_args_list])
+
+    def test_a_refused_body_is_not_sent_to_its_end(self) -> None:
+        sock = mock.Mock(send=mock.Mock(side_effect=len))
+        with mock.patch.object(_http, "_readable", return_value=True):
+            self.assertRaises(BrokenPipeError, _http._send, sock, bytes(5_000_000), watch=True)
+        self.assertEqual(1, sock.send.call_count)
 
     def test_a_name_is_not_taken_for_content(self) -> None:
         with self.assertRaisesRegex(tiercel.InvalidArgument, "pathlib.Path"):

@@ -103,8 +103,8 @@ class Reading(Case):
         node.kill()
         wait = tiercel._calls.Backoff.wait
 
-        def restart(backoff: object, error: Exception) -> None:
-            return wait(backoff, error) if node.process.returncode is None else node.start()
+        def restart(backoff: object, *why: object) -> None:
+            return wait(backoff, *why) if node.process.returncode is None else node.start()
 
         with mock.patch("tiercel._calls.Backoff.wait", restart), self.assertLogs("tiercel"):
             self.assertFalse(TiercelFileSystem(node.http).exists("/a"))
@@ -128,7 +128,7 @@ class Writing(Case):
     def test_close_stores_nothing_after_a_failed_part(self) -> None:
         f = self.fs.open(self.d + "/a", "wb", block_size=2)
         f.write(b"12")
-        with mock.patch("tiercel.Upload.append", side_effect=tiercel.Unavailable("down")):
+        with mock.patch("tiercel.Upload.put_part", side_effect=tiercel.Unavailable("down")):
             self.assertRaises(tiercel.Unavailable, f.write, b"3456")
         f.close()
         self.assertEqual((self.stored(), self.uploads()), ({}, []))

@@ -27,6 +27,17 @@ def whole(data: Source) -> Optional[memoryview]:
     return None
 
 
+def extent(file: Any) -> Tuple[int, Optional[int]]:
+    """Returns the position of a file object and the bytes after it, or None for those if it cannot seek."""
+    try:
+        start = file.tell()
+        length = file.seek(0, os.SEEK_END) - start
+        file.seek(start)
+    except (AttributeError, OSError, ValueError):
+        return 0, None
+    return start, length
+
+
 def streamed(data: Any) -> Tuple[Body, Checksum]:
     """Returns a body of a file object or an iterable, and the checksum of what was sent last."""
     checksum = Checksum()
@@ -42,11 +53,8 @@ def streamed(data: Any) -> Tuple[Body, Checksum]:
                 f"content cannot be a {type(data).__name__}; give bytes, a Path, a binary file or a numpy array"
             )
         return Body(lambda: _counted(data, checksum), None, repeatable=False), checksum
-    try:
-        start = data.tell()
-        length = data.seek(0, os.SEEK_END) - start
-        data.seek(start)
-    except (AttributeError, OSError, ValueError):
+    start, length = extent(data)
+    if length is None:
         return Body(lambda: _counted(iter(lambda: data.read(PIECE), b""), checksum), None, repeatable=False), checksum
 
     def again() -> Iterator[Any]:

@@ -1,24 +1,27 @@
 """Requests that are repeated until they are answered, at one server after the other.
 
 A request is retried only if it is idempotent, or if the first attempt certainly had no effect. The client tries the
-next server immediately. When all servers have failed, it backs off for at least the time given in Retry-After. After
-`patience` seconds without success the last error is raised.
+next server immediately, unless the cluster is overloaded or a large body has been sent too often. Then, and when all
+servers have failed, it backs off for at least the time given in Retry-After. After `patience`
+seconds without success the last error is raised.
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
 import logging
-import random
+import os
 import socket
 import ssl
 import time
 import warnings
 from dataclasses import dataclass
-from typing import Any, Dict, Iterator, List, Mapping, Optional, Union
+from typing import Any, Dict, Iterator, List, Mapping, Optional, Tuple, Union
 from urllib.parse import quote, urlencode
 
-from ._http import Answer, Body, Connections, Content, NotSent, exchange
+from ._http import CONNECT_SECONDS, Answer, Body, Connections, Content, NotSent, exchange
+from ._peers import RANDOM, SPREAD_BYTES, Peers, Route
 from .errors import (
     AMBIGUOUS,
     NOTHING_DONE,
@@ -33,8 +36,12 @@ from .errors import (
 )
 
 BASE = "/api/v1/storage"
+NODES = BASE + "/nodes"
 FIRST_PAUSE = 0.1
 LONGEST_PAUSE = 5.0
+HASTY_RESENDS = 2  # how often a call sends a large body again without a pause
+# Errors that may be those of one peer. Each node has its own token file and certificate.
+REFUSALS = frozenset({"unauthenticated", "permission_denied", "internal"})
 MAX_ERROR_BYTES = 16 << 20  # a batch that ended early lists its items before the error
 
 _log = logging.getLogger("tiercel")
@@ -53,6 +60,7 @@ class Settings:
     certificate: Optional[str]
     key: Optional[str]
     allow_stale: bool = False
+    spread: bool = True
 
 
 class Backoff:
@@ -66,9 +74,11 @@ class Backoff:
         """Notes progress: patience and pauses begin again."""
         self.pause, self.since = FIRST_PAUSE, 0.0
 
-    def wait(self, error: TiercelError) -> None:
+    def wait(self, error: TiercelError, busy: bool = False) -> None:
         """Sleeps before the next attempt, or raises the error if the time is over."""
-        pause = max(random.uniform(self.pause / 2, self.pause), error.retry_after)
+        pause = RANDOM.uniform(self.pause / 2, self.pause)
+        # Clients that a busy cluster has refused together must not return together.
+        pause = pause + error.retry_after if busy else max(pause, error.retry_after)
         self.pause = min(2 * self.pause, LONGEST_PAUSE)
         self.since = self.since or time.monotonic()
         if time.monotonic() + pause > self.since + self.patience:
@@ -91,6 +101,35 @@ class Calls:
                 context.load_cert_chain(settings.certificate, settings.key)
         self.connections = Connections(settings.timeout, context)
         self._now = 0  # index of the server that answered last
+        self._peers = Peers(settings.spread, self.connections)
+
+    @property
+    def peers(self) -> Peers:
+        if self._peers.pid != os.getpid():  # a fork keeps locks and counts, but not the threads that own them
+            self._peers = Peers(self.settings.spread, self.connections)
+        return self._peers
+
+    def discover(self, size: int) -> int:
+        """Notes a transfer of `size` bytes. Returns over how many nodes transfers are spread now, or 0."""
+        peers = self.peers
+        peers.discover(size, self._list_nodes)
+        return len(peers.usable())
+
+    def _list_nodes(self) -> Tuple[str, Any]:
+        servers = self._servers()
+        server = servers[self._now % len(servers)]
+        result = self._attempt(server, "GET", NODES, self._headers({}), None, CONNECT_SECONDS, True)
+        return server[0], {} if isinstance(result, _Failed) else json.loads(result.data)
+
+    def _servers(self) -> List[Tuple[str, Connections]]:
+        """Returns the servers to fail over between: the given ones, and then the peers that have responded."""
+        given = self.settings.servers
+        learned = [(p.url, p.connections) for p in self._peers.all if p.seen and p.url not in given]
+        return [(url, self.connections) for url in given] + learned
+
+    def close(self) -> None:
+        for connections in (self.connections, *(p.connections for p in self._peers.all)):
+            connections.close()
 
     def json(self, method: str, path: str, body: Union[Content, Dict[str, Any]] = None, **options: Any) -> Any:
         """Returns the JSON of an answer. A dict is sent as JSON, too."""
@@ -117,11 +156,13 @@ class Calls:
         repeatable: bool = True,
         timeout: Optional[float] = None,
         whole: bool = False,
+        route: Optional[Route] = None,
     ) -> Answer:
         """Returns the answer to a request, or raises what the server said against it.
 
         With `whole` its body is read into `data`, and an answer that breaks off is asked for again. Otherwise the
-        caller reads the body, and closes the answer. Values of `query` that are None are left out.
+        caller reads the body, and closes the answer. Values of `query` that are None are left out. A call with a
+        `route`, or with large content, may go to a peer.
         """
         query = {name: value for name, value in (query or {}).items() if value is not None}
         target = BASE + quote(path, safe="/-._~") + ("?" + urlencode(query, quote_via=quote) if query else "")
@@ -129,39 +170,49 @@ class Calls:
         backoff, elsewhere, maybe_done = Backoff(self.settings.patience), 0, False
         stale: Optional[StaleRead] = None
         timeout = timeout or self.settings.timeout
+        size, resends = (body.length or 0) if isinstance(body, Body) else len(body or b""), 0
+        large = size >= SPREAD_BYTES and (method == "PUT" or path == "/batch")
+        if large and self.discover(size):
+            route = Route()
         try:
             while True:
-                index = self._now % len(self.settings.servers)
-                result = self._attempt(self.settings.servers[index], method, target, all_headers, body, timeout, whole)
+                servers = self._servers()
+                index = self._now % len(servers)
+                result = self._routed(route, servers[index], method, target, all_headers, body, timeout, whole)
                 if not isinstance(result, _Failed):
                     return result
                 error = result.error
                 error.maybe_done = maybe_done
                 maybe_done = maybe_done or result.ambiguous
+                busy = error.code == "overloaded" or large and error.retry_after > 0 and error.code != "no_master"
+                resends += large and not isinstance(result.cause, NotSent)
+                if route and not busy and (result.again or error.code in REFUSALS) and self.peers.avoid(route):
+                    continue  # the route limits how often
                 body_left = not isinstance(body, Body) or body.repeatable or not body.begun
                 if not result.again or not body_left or result.ambiguous and not repeatable:
                     raise error from result.cause
                 result = None  # its cause holds what the attempt has received
                 if error.status or isinstance(error, StaleRead):
                     stale = error if isinstance(error, StaleRead) else None
-                if self._now % len(self.settings.servers) == index:  # another thread may have moved on already
+                # Another thread may have moved on already.
+                if self._now % len(servers) == index and not (route and route.last):
                     self._now = index + 1
                 elsewhere += 1
-                if elsewhere < len(self.settings.servers):
+                if elsewhere < len(servers) and not busy and resends <= HASTY_RESENDS:
                     continue
                 if not self.connections.accepted and not backoff.since:  # the address may be wrong
                     _log.warning("%s; retrying for %g seconds", error.message, backoff.patience)
                 elsewhere = 0
-                backoff.wait(stale or error)  # a node without a master explains more than a dead one
+                backoff.wait(stale or error, busy)  # a node without a master explains more than a dead one
         finally:
             # Tracebacks refer to this frame. A reference back would be a cycle, which keeps the variables of all
             # callers alive until the garbage collector runs.
             result = error = stale = None
 
-    def check_stale(self, server: str) -> Optional[StaleRead]:
+    def check_stale(self, server: str, strict: bool = False) -> Optional[StaleRead]:
         """Returns the error for an unchecked read. With allow_stale it warns and returns None."""
         problem = f"{server} has no master, so its data may be out of date"
-        if self.settings.allow_stale:
+        if self.settings.allow_stale and not strict:
             warnings.warn(problem, StaleReadWarning, stacklevel=2)
             return None
         return StaleRead(f"{problem}; use another node, or accept stale data with allow_stale=True")
@@ -176,19 +227,38 @@ class Calls:
         found.update(headers)
         return found
 
+    def _routed(self, route: Optional[Route], server: Tuple[str, Connections], *request: Any) -> Union[Answer, _Failed]:
+        """Makes one attempt at a peer, or else at the server."""
+        peer = self.peers.pick(route) if route else None
+        if not peer:
+            return self._attempt(server, *request)
+        with contextlib.ExitStack() as load:
+            load.callback(self.peers.release, peer)
+            result = self._attempt((peer.url, peer.connections), *request, strict=True)  # the server may have a master
+            if isinstance(result, Answer) and not result.closed:
+                result.on_detach = load.pop_all().close
+        try:
+            return result
+        finally:
+            del result  # avoids a reference cycle, as in call
+
     def _attempt(
         self,
-        server: str,
+        at: Tuple[str, Connections],
         method: str,
         target: str,
         headers: Mapping[str, str],
         body: Content,
         timeout: float,
         whole: bool,
+        *,
+        strict: bool = False,
     ) -> Union[Answer, _Failed]:
+        server, connections = at
         try:
-            answer = exchange(self.connections, server, method, target, headers, body, timeout)
-            if whole and answer.status < 300:
+            answer = exchange(connections, server, method, target, headers, body, timeout)
+            located = answer.status == 300 and target.endswith("locate=true")
+            if located or whole and answer.status < 300:
                 with answer:
                     answer.data = answer.readall()
         except NotSent as e:
@@ -203,13 +273,13 @@ class Calls:
             raise
         except OSError as e:
             return _Failed(OutcomeUnknown(f"the connection to {server} broke: {e}"), e, again=True, ambiguous=True)
-        is_read = method in ("GET", "HEAD") or target == BASE + "/batch/read"
+        is_read = method in ("GET", "HEAD") and target != NODES or target == BASE + "/batch/read"
         if is_read and answer.status < 500 and answer.headers.get("X-Storage-Consistency") == "unchecked":
-            stale = self.check_stale(server)  # a 404 or 412 may be out of date, too
+            stale = self.check_stale(server, strict)  # a 404 or 412 may be out of date, too
             if stale:
                 answer.close()
                 return _Failed(stale, again=True)
-        if answer.status < 300:
+        if answer.status < 300 or located:
             return answer
         error = _error(answer)
         stranded = error.details.get("reason") == "stranded"  # no node can read the file until a worker returns

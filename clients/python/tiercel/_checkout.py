@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path, PurePath
 from typing import Any, BinaryIO, Dict, Iterator, List, Optional
 
-from . import _download
+from . import _download, _reading
 from ._calls import Calls
 from ._crc32c import Checksum
 from .errors import Conflict, Corrupt, InvalidArgument
@@ -115,7 +115,7 @@ class _Fetch:
     def _intact(self, local: Path, size: int, crc: str) -> bool:
         if not local.is_file() or local.stat().st_size != size:
             return False
-        checksum, buffer = Checksum(), memoryview(bytearray(min(size, _download.PIECE)))
+        checksum, buffer = Checksum(), memoryview(bytearray(min(size, _reading.STEP)))
         with open(local, "rb", buffering=0) as file:
             while (n := file.readinto(buffer)) and not self._stopped.is_set():
                 checksum.update(buffer[:n])

@@ -1,19 +1,18 @@
-"""Reads content, and continues where a connection broke."""
+"""Reads content into memory or into a file, and verifies it."""
 
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import uuid
 from typing import Any, BinaryIO, Dict, Optional, Union
 
-from ._calls import Backoff, Calls
-from ._crc32c import Checksum, native
-from .errors import Corrupt, InvalidArgument, OutcomeUnknown, PreconditionFailed, TiercelError
+from ._calls import Calls
+from ._crc32c import Checksum
+from ._reading import Reading
+from .errors import Corrupt, InvalidArgument, PreconditionFailed
 from .types import FileInfo
-
-# Small pieces stay in the processor's cache. Without the package crc32c, they make downloads wait for the GIL.
-PIECE = 256 << 10 if native else 4 << 20
 
 
 def content(
@@ -29,10 +28,23 @@ def content(
     part = start > 0 or end is not None
     if part:
         headers["Range"] = f"bytes={start}-{'' if end is None else end - 1}"
-    answer = calls.call("GET", target, query={"release": release}, headers=headers, whole=True)
+    reading = Reading(calls, target, release, start)
+    answer = reading.open(headers, whole=True)
+    data = answer.data
+    if not answer.closed and not answer.size:  # a proxy may have removed the length
+        with answer:
+            data = answer.readall()
+    elif not answer.closed:
+        try:
+            with io.BytesIO() as buffer:
+                reading.copy(answer, buffer.write)
+                data = buffer.getvalue()
+        except PreconditionFailed:  # the caller has seen nothing of the old version
+            answer = calls.call("GET", target, query={"release": release}, headers=headers, whole=True)
+            data = answer.data
     if not part:
-        check(answer.data, answer.headers["X-Checksum-Crc32c"], target)
-    return answer.data
+        check(data, answer.headers["X-Checksum-Crc32c"], target)
+    return data
 
 
 def check(data: bytes, want: str, target: str) -> None:
@@ -40,10 +52,6 @@ def check(data: bytes, want: str, target: str) -> None:
     checksum.update(data)
     if not checksum.matches(want):
         raise Corrupt(f"{target} arrived with the checksum {checksum.text()} instead of {want}")
-
-
-def _broken(e: OSError) -> TiercelError:
-    return OutcomeUnknown(f"the download broke off: {e}")
 
 
 def to_file(
@@ -66,30 +74,16 @@ def to_file(
 
 def _copy(calls: Calls, path: str, target: str, file: Any, release: Optional[str]) -> FileInfo:
     """Writes the content to a file object. Every byte is of the version that was there at first."""
-    info: Optional[FileInfo] = None
-    backoff, checksum, at = Backoff(calls.settings.patience), Checksum(), 0
-    while info is None or at < info.size_bytes:
-        headers = {"Range": f"bytes={at}-", "If-Match": info.etag} if info else {}
-        try:
-            answer = calls.call("GET", target, query={"release": release}, headers=headers)
-        except PreconditionFailed as e:
-            raise PreconditionFailed(
-                f"{path} was replaced while it was read; read it again", request_id=e.request_id
-            ) from e
-        with answer:
-            info = info or FileInfo.of_headers(path, answer.size, answer.headers)
-            release = info.release_id or release
-            buffer = memoryview(bytearray(min(info.size_bytes, PIECE)))
-            while at < info.size_bytes:
-                try:
-                    n = answer.readinto(buffer)
-                except OSError as e:
-                    backoff.wait(_broken(e))
-                    break
-                file.write(buffer[:n])
-                checksum.update(buffer[:n])
-                at += n
-                backoff.moved()
+    checksum = Checksum()
+
+    def write(data: Any) -> None:
+        file.write(data)
+        checksum.update(data)
+
+    reading = Reading(calls, target, release, 0)
+    with reading.open({}) as answer:
+        info = FileInfo.of_headers(path, answer.size, answer.headers)
+        reading.copy(answer, write)
     if not checksum.matches(info.checksum_crc32c):
         raise Corrupt(f"{path} arrived with the checksum {checksum.text()} instead of {info.checksum_crc32c}")
     return info

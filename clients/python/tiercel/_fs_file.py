@@ -10,7 +10,7 @@ from typing import Any, Dict, Optional, Tuple
 from fsspec.spec import AbstractBufferedFile
 
 from .errors import PreconditionFailed, TiercelError
-from .upload import PART_BYTES, PARTS_OF_A_SIZE, Upload
+from .upload import PART_BYTES, PARTS_OF_A_SIZE, Sender
 
 
 class Reader(AbstractBufferedFile):  # type: ignore[misc]
@@ -43,7 +43,7 @@ class _Discards:
 
 
 class PartWriter(_Discards, AbstractBufferedFile):  # type: ignore[misc]
-    """Sends a file in parts, and holds one part in memory. The path shows the whole file or nothing of it.
+    """Sends a file in parts, while the next one is written. The path shows the whole file or nothing of it.
 
     Without `autocommit` the parts wait in the cluster until `commit`. `options` are those of Client.upload.
     """
@@ -51,7 +51,8 @@ class PartWriter(_Discards, AbstractBufferedFile):  # type: ignore[misc]
     def __init__(self, fs: Any, path: str, block_size: Any, autocommit: bool, options: Dict[str, Any]) -> None:
         self._first_part_bytes = PART_BYTES if block_size in (None, "default") else block_size
         self._options = options
-        self._upload: Optional[Upload] = None
+        self._sender: Optional[Sender] = None
+        self._parts = 0
         super().__init__(fs, path, "wb", self._first_part_bytes, autocommit)
 
     def write(self, data: Any) -> int:
@@ -65,13 +66,16 @@ class PartWriter(_Discards, AbstractBufferedFile):  # type: ignore[misc]
     def _upload_chunk(self, final: bool = False) -> None:
         data = self.buffer.getvalue()
         with self._discarding_on_error():
-            if final and self.autocommit and not self._upload:
+            if final and self.autocommit and not self._sender:
                 self.fs.client.put(self.path, data, **self._options)
                 return
-            self._upload = self._upload or self.fs.client.upload(self.path, **self._options)
+            self._sender = self._sender or Sender(self.fs.client.upload(self.path, **self._options))
             if data:
-                self._upload.append(data)
-            self.blocksize = self._first_part_bytes * (1 + self._upload.parts // PARTS_OF_A_SIZE)
+                self._parts += 1
+                self._sender.send(self._parts, data)
+            if final:
+                self._sender.finish()
+            self.blocksize = self._first_part_bytes * (1 + self._parts // PARTS_OF_A_SIZE)
         if final and self.autocommit:
             self._complete()
 
@@ -84,17 +88,18 @@ class PartWriter(_Discards, AbstractBufferedFile):  # type: ignore[misc]
             raise
 
     def _complete(self) -> None:
-        if self._upload:
+        if self._sender:
             with self._discarding_on_error():
-                self._upload.complete()
-            self._upload = None
+                self._sender.upload.complete()
+            self._sender = None
 
     def discard(self) -> None:
         self.closed, self.buffer = True, io.BytesIO()
-        upload, self._upload = self._upload, None
-        if upload:
+        sender, self._sender = self._sender, None
+        if sender:
+            sender.settle()
             with contextlib.suppress(TiercelError):  # an idle upload expires
-                self.fs.client.abort_upload(upload.id)
+                self.fs.client.abort_upload(sender.upload.id)
 
     @contextlib.contextmanager
     def _discarding_on_error(self) -> Any:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import http.client
 import io
+import ipaddress
 import os
 import select
 import socket
@@ -15,10 +16,13 @@ from email.message import Message
 from typing import Any, Callable, Deque, Dict, Iterable, List, Mapping, Optional, Tuple, Union
 from urllib.parse import urlsplit
 
+from ._socket import ProbingSocket, send_all
 from .errors import InvalidArgument
 
 CONNECT_SECONDS = 10.0
-PIECE = 1 << 20  # bytes of a body per send call, because the socket timeout applies to a whole call
+READY = "/readyz?writes=true"
+PROBE_SECONDS = 3.0
+PIECE = 1 << 20  # bytes of a body between two checks for a refusal
 IDLE_SECONDS = 60.0  # a server closes an idle connection after two minutes
 
 
@@ -53,10 +57,19 @@ def parse_servers(servers: Union[str, Iterable[str]]) -> List[str]:
     return found
 
 
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
 class Connections:
     """Idle connections, by server. They belong to the process that opened them: a child after a fork opens its own."""
 
-    def __init__(self, timeout: float, context: Optional[ssl.SSLContext]) -> None:
+    def __init__(self, timeout: float, context: Optional[ssl.SSLContext], node: str = "") -> None:
+        self.node = node  # the id that each connection must show; empty for addresses that the user gave
+        self.local = False  # that node runs on this machine
         self.timeout = timeout
         self.context = context
         self.accepted = False  # a server has accepted a connection
@@ -97,7 +110,7 @@ class Connections:
     def _open(self, server: str) -> http.client.HTTPConnection:
         url = urlsplit(server)
         assert url.hostname
-        wait = min(self.timeout, CONNECT_SECONDS)
+        wait = min(self.timeout, PROBE_SECONDS if self.node else CONNECT_SECONDS)
         conn: http.client.HTTPConnection
         if url.scheme == "https":
             conn = http.client.HTTPSConnection(
@@ -107,18 +120,34 @@ class Connections:
             conn = http.client.HTTPConnection(url.hostname, url.port, timeout=wait)
         try:
             conn.connect()
+            conn.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if self.node:
+                self._identify(conn)
         except ssl.SSLCertVerificationError:
             conn.close()
             raise
-        except OSError as e:
+        except (OSError, http.client.HTTPException) as e:
             conn.close()
-            raise NotSent(f"cannot connect to {server}: {e.strerror or e}") from e
+            raise NotSent(f"cannot connect to {server}: {getattr(e, 'strerror', None) or e}") from e
         self.accepted = True
-        conn.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         return conn
+
+    def _identify(self, conn: http.client.HTTPConnection) -> None:
+        """Checks, without credentials, that a new connection leads to the node and not to something else."""
+        conn.auto_open = 0  # a silent reconnect would skip this check
+        conn.request("HEAD", "/healthz")
+        response = conn.getresponse()
+        response.read()
+        if response.headers.get("X-Storage-Node") != self.node or conn.sock is None:
+            raise ConnectionError("another server has this address")
+        there = conn.sock.getpeername()[0]
+        self.local = is_loopback(there) or there == conn.sock.getsockname()[0]
+        conn.sock = ProbingSocket(conn.sock)
 
     def give(self, server: str, conn: http.client.HTTPConnection) -> None:
         if self._pid == os.getpid() and conn.sock is not None:
+            if self.node:
+                del conn.sock.ready  # it refers to this pool, which would be a cycle
             self._idle[server].append((conn, time.monotonic()))
         else:
             conn.close()
@@ -151,6 +180,7 @@ class Answer(io.RawIOBase):
         self.status = response.status
         self.headers: Message = response.headers
         self.data = b""  # the body, if it was asked for as a whole
+        self.on_detach: Optional[Callable[[], None]] = None
         self.size = int(response.headers.get("Content-Length") or 0)
         self._left = None if response.chunked else response.length
         self._connections, self.server, self._conn, self._response = connections, server, conn, response
@@ -177,10 +207,17 @@ class Answer(io.RawIOBase):
         self._left = 0
         return data
 
+    def detach(self) -> None:
+        """Stops counting the answer as load on its node."""
+        call, self.on_detach = self.on_detach, None
+        if call:
+            call()
+
     def close(self) -> None:
         if self.closed:
             return
         super().close()
+        self.detach()
         if self._left == 0:
             self._response.read()  # lets http.client see the end
         if self._response.isclosed() and not self._response.will_close:
@@ -188,6 +225,15 @@ class Answer(io.RawIOBase):
         else:
             self._response.close()
             self._conn.close()
+
+
+def is_ready(connections: Connections, server: str) -> bool:
+    """Reports whether a node responds and has a master. It sends no credentials."""
+    try:
+        with exchange(connections, server, "HEAD", READY, {}, None, PROBE_SECONDS) as answer:
+            return answer.status == 200
+    except (NotSent, OSError):
+        return False
 
 
 def exchange(
@@ -203,6 +249,8 @@ def exchange(
     conn = connections.take(server)
     try:
         conn.sock.settimeout(timeout)
+        if connections.node:
+            conn.sock.ready = lambda: target == READY or is_ready(connections, server)
         conn.putrequest(method, target, skip_accept_encoding=True)
         for name, value in headers.items():
             conn.putheader(name, value.encode("utf-8").decode("latin-1"))  # http.client sends Latin-1
@@ -215,7 +263,7 @@ def exchange(
             conn.putheader("Content-Length", str(len(body)))
         try:
             conn.endheaders()
-            _send(conn, body)
+            _send(conn.sock, body, watch=method == "PUT" and server.startswith("http:"))
         except (BrokenPipeError, ConnectionResetError):
             # A server that refuses a body answers before it has read all of it.
             try:
@@ -224,6 +272,7 @@ def exchange(
                 response = None
             if response is None or response.status < 300:
                 raise
+            response.will_close = True  # the request is incomplete
             return Answer(connections, server, conn, response)
         response = conn.getresponse()
         if _cut_short(response, conn):
@@ -247,19 +296,21 @@ def _cut_short(response: http.client.HTTPResponse, conn: http.client.HTTPConnect
     return response.length == 0 and not response.will_close and _readable(conn.sock)
 
 
-def _send(conn: http.client.HTTPConnection, body: Content) -> None:
-    if not isinstance(body, Body):
+def _send(sock: Any, body: Content, watch: bool) -> None:
+    """Sends a body. With `watch` it stops when the server responds, which TLS and batches may do without refusing."""
+    if isinstance(body, Body):
+        body.begun = True
+        pieces, chunked = body.pieces(), body.length is None
+    else:
         view = memoryview(body or b"")
-        for start in range(0, len(view), PIECE):
-            conn.send(view[start : start + PIECE])
-        return
-    body.begun = True
-    for piece in body.pieces():
-        if body.length is not None:
-            conn.send(piece)
+        pieces, chunked = (view[start : start + PIECE] for start in range(0, len(view), PIECE)), False
+    for number, piece in enumerate(pieces):
+        if watch and number and _readable(sock):
+            raise BrokenPipeError("the server stopped reading the request")
+        if not chunked:
+            send_all(sock, piece)
         elif len(piece):
-            conn.send(b"%x\r\n" % len(piece))
-            conn.send(piece)
-            conn.send(b"\r\n")
-    if body.length is None:
-        conn.send(b"0\r\n\r\n")
+            for data in (b"%x\r\n" % len(piece), piece, b"\r\n"):
+                send_all(sock, data)
+    if chunked:
+        send_all(sock, b"0\r\n\r\n")

@@ -27,7 +27,7 @@ from .arrays import ArrayFile
 from .errors import Corrupt, InvalidArgument, NotFound, error_of
 from .releases import Releases
 from .types import FileInfo, Receipt, Tier
-from .upload import Upload, upload_file
+from .upload import Upload, put_in_parts, upload_file
 from .writer import Writer
 
 if TYPE_CHECKING:
@@ -47,6 +47,8 @@ class Client(Releases):
     patience  seconds for which failed requests are repeated, for example while a new master is elected
     allow_stale   accept reads from a node that has no master, with a StaleReadWarning; they may be out of date.
               Without it they are retried for `patience` seconds, and then raise StaleRead
+    spread    send large transfers to several nodes, and read from those that hold the content. With False, or with
+              TIERCEL_NO_SPREAD=true, only `servers` are used
     ca        file with the authority of the servers' certificates (PEM); without it, TIERCEL_TLS_CA
     certificate, key   files with this client's certificate; without them, TIERCEL_TLS_CERT and TIERCEL_TLS_KEY
 
@@ -62,6 +64,7 @@ class Client(Releases):
         timeout: float = 60.0,
         patience: float = 60.0,
         allow_stale: bool = False,
+        spread: Optional[bool] = None,
         ca: Optional[str] = None,
         certificate: Optional[str] = None,
         key: Optional[str] = None,
@@ -75,6 +78,7 @@ class Client(Releases):
                 timeout=timeout,
                 patience=patience,
                 allow_stale=allow_stale,
+                spread=env("TIERCEL_NO_SPREAD", "").lower() not in ("1", "t", "true") if spread is None else spread,
                 ca=ca or env("TIERCEL_TLS_CA"),
                 certificate=certificate or env("TIERCEL_TLS_CERT"),
                 key=key or env("TIERCEL_TLS_KEY"),
@@ -98,7 +102,7 @@ class Client(Releases):
 
     def close(self) -> None:
         """Closes idle connections. The client can still be used."""
-        self._calls.connections.close()
+        self._calls.close()
 
     # Writing
 
@@ -134,6 +138,11 @@ class Client(Releases):
                 )
         headers = {**_describe(idempotency_key, tier, meta, content_type), **_conditions(if_match, if_none_match)}
         content = _body.whole(data)
+        if if_match is None and if_none_match is None and idempotency_key is None:  # they apply to a single request
+            options = {"tier": tier, "meta": meta, "content_type": content_type}
+            stored = put_in_parts(self, self._calls, path, data if content is None else content, options)
+            if stored:
+                return stored
         if content is not None:
             sent = Checksum()
             sent.update(content)

@@ -27,7 +27,7 @@ from .errors import InvalidArgument, NotFound, PermissionDenied, TooLarge
 
 THREADS = 8  # files that one call transfers at a time, unless the option batch_size is set
 PIECE = 1 << 20
-CLIENT_OPTIONS = ("token", "tenant", "timeout", "patience", "allow_stale", "ca", "certificate", "key")
+CLIENT_OPTIONS = ("token", "tenant", "timeout", "patience", "allow_stale", "spread", "ca", "certificate", "key")
 
 
 class _Instances(type(Tree)):  # type: ignore[misc]

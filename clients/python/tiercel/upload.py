@@ -5,14 +5,18 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
+import io
 import os
 import socket
 import stat
-from typing import Any, Callable, Dict, Iterator, Mapping, Optional, Protocol, Tuple, Union
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from typing import Any, Callable, Dict, Iterator, Mapping, Optional, Protocol, Set, Tuple, Union
 
+from ._body import extent
 from ._calls import Calls, SourceError
 from ._crc32c import join
-from .errors import Conflict, NotFound, PreconditionFailed, QuotaExceeded
+from ._peers import background
+from .errors import Conflict, InvalidArgument, NotFound, PreconditionFailed, QuotaExceeded, TiercelError
 from .types import Receipt
 
 # The first parts of a file have PART_BYTES. Later ones grow, so that 10,000 parts hold the largest file.
@@ -91,6 +95,46 @@ class Upload:
             raise
 
 
+class Sender:
+    """Sends the parts of an upload, one for each node at a time, as far as the client's buffers allow."""
+
+    def __init__(self, upload: Upload) -> None:
+        self.upload, self._calls = upload, upload._calls
+        self._running: Set[Future[None]] = set()
+
+    def send(self, number: int, data: Union[bytes, memoryview]) -> None:
+        """Begins to store a part. It may raise the error of an earlier one."""
+        peers = self._calls.peers
+        while len(self._running) >= self._calls.discover(len(data)) or not peers.take_buffer(len(data)):
+            if not self._running:
+                return self.upload.put_part(number, data)
+            self._collect()
+
+        def store() -> None:
+            try:
+                self.upload.put_part(number, data)
+            finally:
+                peers.give_buffer(len(data))
+
+        self._running.add(background(store))
+
+    def _collect(self) -> None:
+        done, self._running = wait(self._running, return_when=FIRST_COMPLETED)
+        for part in done:
+            if part.exception():
+                self.settle()
+                part.result()
+
+    def finish(self) -> None:
+        """Returns when all parts are stored."""
+        while self._running:
+            self._collect()
+
+    def settle(self) -> None:
+        """Waits for the parts in flight, and ignores their errors."""
+        wait(self._running)
+
+
 def _cut(size: int) -> Iterator[Tuple[int, int]]:
     """Yields offset and length of each part of a file; an empty file has one."""
     at = count = 0
@@ -124,29 +168,67 @@ def upload_file(
             client.abort_upload(e.details["upload_id"])
             upload = client.upload(path, key, **options)
         try:
-            return _store(upload, file)
+            return _store_file(upload, file)
         except (PreconditionFailed, QuotaExceeded):
             with contextlib.suppress(NotFound):
                 client.abort_upload(upload.id)
             raise
 
 
-def _store(upload: Upload, file: Any) -> Receipt:
-    """Sends the parts and completes the upload. A part that the cluster has lost meanwhile is sent once more."""
+def put_in_parts(client: _Uploads, calls: Calls, path: str, data: Any, options: Dict[str, Any]) -> Optional[Receipt]:
+    """Spreads a large memoryview or local file over the nodes. Returns None if a single PUT has to store it."""
+    start, size = 0, len(data) if isinstance(data, memoryview) else None
+    if isinstance(data, (io.BufferedReader, io.BufferedRandom, io.BytesIO)):
+        start, size = extent(data)
+    if not size or size <= 2 * PART_BYTES or not calls.discover(size):
+        return None
+    try:
+        upload = client.upload(path, **options)
+        try:
+            return _store(upload, size, lambda at, length: _read(data, start + at, length), lambda: None)
+        except BaseException:
+            with contextlib.suppress(TiercelError):  # an idle upload expires
+                client.abort_upload(upload.id)
+            raise
+    except (QuotaExceeded, InvalidArgument):  # parts count in addition to the old file, and allow less metadata
+        if not isinstance(data, memoryview):
+            data.seek(start)
+        return None
+
+
+def _read(source: Any, at: int, length: int) -> Any:
+    if isinstance(source, memoryview):
+        return source[at : at + length]
+    source.seek(at)
+    data = source.read(length)
+    if len(data) < length:
+        raise SourceError("the file changed while it was read, so it was not stored; upload it again")
+    return data
+
+
+def _store_file(upload: Upload, file: Any) -> Receipt:
     before = os.fstat(file.fileno())
-    parts = dict(enumerate(_cut(before.st_size), 1))
-    due, resent = list(parts), set()
-    while True:
-        for number in due:
-            at, length = parts[number]
-            file.seek(at)
-            upload.put_part(number, file.read(length))
+
+    def check() -> None:
         after = os.fstat(file.fileno())
         if (after.st_size, after.st_mtime_ns) != (before.st_size, before.st_mtime_ns):
             raise SourceError(f"{file.name} changed while it was read, so it was not stored; upload it again")
         file.seek(before.st_size)
         if file.read(1):
             raise SourceError(f"{file.name} is longer than its reported size, so it was not stored")
+
+    return _store(upload, before.st_size, lambda at, length: _read(file, at, length), check)
+
+
+def _store(upload: Upload, size: int, read: Callable[[int, int], Any], check: Callable[[], None]) -> Receipt:
+    """Sends the parts and completes the upload. A part that the cluster has lost meanwhile is sent once more."""
+    parts = dict(enumerate(_cut(size), 1))
+    due, resent, sender = list(parts), set(), Sender(upload)
+    while True:
+        for number in due:
+            sender.send(number, read(*parts[number]))
+        sender.finish()
+        check()
         try:
             return upload.complete(len(parts))
         except Conflict as e:

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,6 +60,9 @@ func (c *Call) connect() (err error) {
 		OnStale: func(text string) { c.Note("warning: " + text) },
 	}
 	o.AllowStale, _ = c.Flags().GetBool("allow-stale")
+	if o.NoSpread, err = strconv.ParseBool(c.setting("no-spread")); err != nil {
+		return Usagef("TIERCEL_NO_SPREAD must be true or false")
+	}
 	if !c.Changed("timeout") {
 		o.StaleTimeout = staleTimeout
 	}

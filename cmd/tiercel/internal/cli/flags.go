@@ -30,6 +30,7 @@ func addClientFlags(flags *pflag.FlagSet) {
 	flags.Duration("timeout", tiercel.DefaultTimeout,
 		"give up on a file or call after this `DURATION` without progress, retries included")
 	flags.Bool("allow-stale", false, "read from a node that has no master, with a warning; its data may be out of date")
+	flags.Bool("no-spread", false, "use only the nodes in --server, also for large transfers; also TIERCEL_NO_SPREAD")
 	flags.BoolP("quiet", "q", false, "suppress progress and notes")
 }
 

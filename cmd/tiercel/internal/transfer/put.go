@@ -162,7 +162,7 @@ func (p *putter) content(ctx context.Context, item local, info fs.FileInfo) (api
 		return p.c.Put(ctx, item.target, newPipe(ctx, io.MultiReader(bytes.NewReader(head), f)).source(), o)
 	}
 	if reported > resumableFile {
-		if receipt, err := p.inParts(ctx, item.target, f, o); !needsOnePut(err) {
+		if receipt, err := p.inParts(ctx, item.target, f, o); !tiercel.NeedsOnePut(err) {
 			return receipt, err
 		}
 	}
@@ -195,14 +195,6 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 		p.tally.note("the uploaded part of %s is kept; repeat the command to resume", shown(f.Name()))
 	}
 	return receipt, err
-}
-
-// needsOnePut reports whether a single PUT may succeed where an upload in parts has failed: parts need quota in
-// addition to the file that they replace, an upload has less room for metadata, and a concurrent put of the same local
-// file shares the upload and may complete it first.
-func needsOnePut(err error) bool {
-	code := model.CodeOf(err)
-	return code == model.CodeQuotaExceeded || code == model.CodeInvalidArgument || code == model.CodeNotFound
 }
 
 var errLonger = errors.New("it is longer than its reported size, to which it was stored; if nothing writes to it, " +

@@ -1,0 +1,193 @@
+package tiercel
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"tiercel/cluster/model"
+)
+
+const (
+	// spreadBytes is the size from which the body of a request goes to any node.
+	spreadBytes = 256 << 10
+	// maxPeerFailures is after how many failed peers a call uses only the server in use.
+	maxPeerFailures = 2
+	// A download leaves its holder after slowAfter if another one is slowFactor times as fast. The slow holder is then
+	// chosen last for slowFor.
+	slowAfter  = 500 * time.Millisecond
+	slowFactor = 4
+	slowFor    = 30 * time.Second
+)
+
+// A route lets a call use peers. It lasts for all attempts of the call.
+type route struct {
+	holders []string // the nodes that have the content; empty: any node will do
+	small   bool     // the content may be small, so it stays with the entry node unless that is busier
+
+	last     *peer // of the previous attempt
+	failures int
+	moved    bool // it has left a slow holder, which it does only once
+}
+
+// spreadBody gives a call a route if its body is large enough.
+func (c *Client) spreadBody(ctx context.Context, k *call, size int64) {
+	if size >= spreadBytes && k.route == nil {
+		c.discover(ctx, size)
+		k.route = &route{}
+	}
+}
+
+// usable returns the peers that share transfers: those of the entry node's datacenter. If the entry node runs on this
+// machine, they must too, because its disk and cache need no network. A single peer is no better than the given
+// address. The lock is held.
+func (ps *peers) usable() (found []*peer) {
+	local := slices.ContainsFunc(ps.all, func(p *peer) bool { return p.NodeID == ps.entry && p.up && p.local.Load() })
+	for _, p := range ps.all {
+		if p.up && p.DC == ps.dc && (!local || p.local.Load()) {
+			found = append(found, p)
+		}
+	}
+	if len(found) < 2 {
+		return nil
+	}
+	return found
+}
+
+// width returns over how many nodes transfers are spread now, or 0.
+func (ps *peers) width() int {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return len(ps.usable())
+}
+
+// wantLocations reports whether peers are usable, or may turn out to be.
+func (ps *peers) wantLocations() bool {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	return !ps.off && (ps.entry == "" || len(ps.all) > 1 && time.Since(ps.refreshed) >= refreshEvery) ||
+		ps.usable() != nil
+}
+
+// candidates returns the usable peers that suit a route. The lock is held.
+func (ps *peers) candidates(r *route) []*peer {
+	return slices.DeleteFunc(ps.usable(), func(p *peer) bool {
+		return len(r.holders) > 0 && !slices.Contains(r.holders, p.NodeID)
+	})
+}
+
+// pick returns the least busy peer for the next attempt, or nil for the server in use. The caller must release it.
+func (ps *peers) pick(r *route) (best *peer) {
+	if r == nil {
+		return nil
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if r.last != nil && !r.last.up {
+		r.failures++
+	}
+	if r.failures >= maxPeerFailures {
+		return nil
+	}
+	var least float64
+	for _, p := range ps.candidates(r) {
+		cost := float64(p.busy)
+		if !r.small || p.NodeID != ps.entry {
+			cost += rand.Float64() // separate clients must not all choose the same node
+		}
+		if p == r.last || time.Now().Before(p.slowUntil) {
+			cost = (cost + 2) * slowFactor
+		}
+		if best == nil || cost < least {
+			best, least = p, cost
+		}
+	}
+	if best != nil {
+		best.busy++
+	}
+	r.last = best
+	return best
+}
+
+func (ps *peers) release(p *peer) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	p.busy--
+}
+
+// avoid reports whether a failure may be that of one peer, and then stops using that peer until the next refresh. This
+// includes refused credentials, because each node has its own token file.
+func (ps *peers) avoid(f *failure) bool {
+	code := f.err.Code
+	refused := code == model.CodeUnauthenticated || code == model.CodePermissionDenied || code == model.CodeInternal
+	if f.busy || !f.again && !f.elsewhere && !refused {
+		return false
+	}
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	p := ps.at(f.server)
+	if p != nil && !errors.Is(f, errSlow) {
+		p.up = false
+	}
+	return p != nil
+}
+
+// at returns the peer that pick has chosen for an attempt at u, or nil. The lock is held.
+func (ps *peers) at(u *url.URL) *peer {
+	if i := slices.IndexFunc(ps.all, func(p *peer) bool { return p.url == u }); i >= 0 {
+		return ps.all[i]
+	}
+	return nil
+}
+
+var errSlow = errors.New("another holder is much faster")
+
+// peerBody is the body of a peer's response. It keeps the peer busy, measures its rate, and fails with errSlow if the
+// rest is better read from another holder.
+type peerBody struct {
+	io.ReadCloser
+	peers      *peers
+	peer       *peer
+	route      *route
+	size, read int64
+	waited     time.Duration // for the peer; time between reads belongs to the consumer
+	released   sync.Once
+}
+
+// Read implements io.Reader.
+func (b *peerBody) Read(p []byte) (int, error) {
+	began := time.Now()
+	n, err := b.ReadCloser.Read(p)
+	b.read, b.waited = b.read+int64(n), b.waited+time.Since(began)
+	if len(b.route.holders) > 0 && (b.waited >= slowAfter || b.read == b.size) && b.tooSlow() && err == nil {
+		err = errSlow
+	}
+	return n, err
+}
+
+// tooSlow records the peer's rate, and reports whether the download should leave the peer.
+func (b *peerBody) tooSlow() bool {
+	b.peers.mu.Lock()
+	defer b.peers.mu.Unlock()
+	b.peer.rate = float64(b.read) / max(b.waited, time.Microsecond).Seconds()
+	faster := func(p *peer) bool { return p.rate > slowFactor*b.peer.rate }
+	if b.route.moved || b.read > b.size/2 || !slices.ContainsFunc(b.peers.candidates(b.route), faster) {
+		return false
+	}
+	b.route.moved, b.peer.slowUntil = true, time.Now().Add(slowFor)
+	return true
+}
+
+// detach ends the accounting, and returns the plain body.
+func (b *peerBody) detach() io.ReadCloser {
+	b.released.Do(func() { b.peers.release(b.peer) })
+	return b.ReadCloser
+}
+
+// Close implements io.Closer.
+func (b *peerBody) Close() error { return b.detach().Close() }

@@ -1,0 +1,82 @@
+package files
+
+import (
+	"context"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"tiercel/httpapi/api"
+	"tiercel/httpapi/parse"
+	"tiercel/httpapi/request"
+	"tiercel/messages"
+)
+
+const (
+	// locateBytes is the least content for which a second request to its holder is worthwhile.
+	locateBytes = 1 << 20
+	// maxLocations covers at least 256 GiB of full extents.
+	maxLocations = 32768
+)
+
+// spanToLocate returns the bytes that a GET with ?locate asks for. It returns false if the request gets its usual
+// response: the content is small, or a condition or the range decides otherwise.
+func spanToLocate(c *request.Call, row *messages.FileRow, cond *readConditions) (parse.Span, bool) {
+	span := parse.Span{To: int64(row.SizeBytes)}
+	if outcome := cond.evaluate(row); !c.HTTP.IsGet() || outcome == failed || outcome == notModified {
+		return span, false
+	}
+	if c.Headers.Range != nil {
+		spans, err := parse.Range(c.Headers.Range, span.To)
+		if err != nil || len(spans) != 1 || !cond.rangeHolds(row) {
+			return span, false
+		}
+		span = spans[0]
+	}
+	return span, span.Bytes() >= locateBytes
+}
+
+// sendLocations answers 300 with the holders of a span, or sends the content if spanToLocate says so.
+func sendLocations(
+	c *request.Call, ctx context.Context, src *Source, cond *readConditions, volumes []*messages.VolumeRow,
+) error {
+	span, large := spanToLocate(c, src.Row, cond)
+	if !large {
+		return sendVersion(c, ctx, src, cond)
+	}
+	if err := src.resolve(ctx); err != nil {
+		return err
+	}
+	c.HTTP.Response.Header.Set("Cache-Control", "no-store")
+	return c.AnswerValueAs(fasthttp.StatusMultipleChoices, api.Locations{Ranges: locate(src.extents, volumes, span)})
+}
+
+// locate returns the holders of a span. It joins neighbouring extents that have the same holders.
+func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span parse.Span) (ranges []api.Location) {
+	holders := map[uint64][]string{}
+	for _, v := range volumes {
+		for _, m := range v.Members {
+			if m.Verified || v.State == messages.VolumeState_OPEN {
+				holders[v.Id] = append(holders[v.Id], m.Node)
+			}
+		}
+		slices.Sort(holders[v.Id])
+	}
+	var end int64
+	for _, e := range extents {
+		from := max(end, span.From)
+		end += int64(e.BodyBytes)
+		length, nodes := min(end, span.To)-from, holders[e.Volume]
+		switch last := len(ranges) - 1; {
+		case length <= 0:
+		case last >= 0 && slices.Equal(ranges[last].NodeIDs, nodes):
+			ranges[last].LengthBytes += length
+		case len(ranges) == maxLocations:
+			return ranges
+		default:
+			nodes = append([]string{}, nodes...) // never null in JSON
+			ranges = append(ranges, api.Location{OffsetBytes: from, LengthBytes: length, NodeIDs: nodes})
+		}
+	}
+	return ranges
+}
