@@ -27,6 +27,11 @@ func (g *fakeGateway) Ask(ctx context.Context, request messages.Headed) (message
 			return answered(g.CancelDrain(ctx, m.Node))
 		}
 		return answered(g.Drain(ctx, m.Node, m.DryRun))
+	case *messages.ChangeMaintenance:
+		host := &messages.HostMaintenance{Name: m.Host, UntilUnixMs: m.DurationMs, Pending: []string{"the master"}}
+		return &messages.MaintenanceReply{Hosts: []*messages.HostMaintenance{host}}, g.note("maintenance")
+	case *messages.ListMaintenance:
+		return &messages.MaintenanceReply{}, g.note("list maintenance")
 	case *messages.StartScrub:
 		return answered(g.StartScrub(ctx, m.BytesPerSecond))
 	case *messages.ListJobs:

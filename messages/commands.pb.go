@@ -150,6 +150,7 @@ type Command struct {
 	//	*Command_SetPin
 	//	*Command_ChangeRelease
 	//	*Command_MoveDirectory
+	//	*Command_SetMaintenance
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -723,6 +724,15 @@ func (x *Command) GetMoveDirectory() *MoveDirectory {
 	return nil
 }
 
+func (x *Command) GetSetMaintenance() *SetMaintenance {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetMaintenance); ok {
+			return x.SetMaintenance
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -935,6 +945,10 @@ type Command_MoveDirectory struct {
 	MoveDirectory *MoveDirectory `protobuf:"bytes,80,opt,name=move_directory,json=moveDirectory,proto3,oneof"`
 }
 
+type Command_SetMaintenance struct {
+	SetMaintenance *SetMaintenance `protobuf:"bytes,90,opt,name=set_maintenance,json=setMaintenance,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1038,6 +1052,8 @@ func (*Command_SetPin) isCommand_Kind() {}
 func (*Command_ChangeRelease) isCommand_Kind() {}
 
 func (*Command_MoveDirectory) isCommand_Kind() {}
+
+func (*Command_SetMaintenance) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -3823,6 +3839,75 @@ func (x *ChangeJobState) GetCause() string {
 	return ""
 }
 
+// Starts the maintenance of a host, or replaces its period.
+type SetMaintenance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	DurationMs    int64                  `protobuf:"varint,3,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // 0 ends the maintenance
+	Expired       uint64                 `protobuf:"varint,4,opt,name=expired,proto3" json:"expired,omitempty"`                         // if not 0, only the period with this started_at ends
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetMaintenance) Reset() {
+	*x = SetMaintenance{}
+	mi := &file_messages_commands_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetMaintenance) ProtoMessage() {}
+
+func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
+func (*SetMaintenance) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *SetMaintenance) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *SetMaintenance) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetMaintenance) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
+func (x *SetMaintenance) GetExpired() uint64 {
+	if x != nil {
+		return x.Expired
+	}
+	return 0
+}
+
 // false also cancels the worker's DRAIN.
 type SetDraining struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3835,7 +3920,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +3932,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +3945,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -3897,7 +3982,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3909,7 +3994,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3922,7 +4007,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -3959,7 +4044,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3971,7 +4056,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3984,7 +4069,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4023,7 +4108,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4120,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4133,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4100,7 +4185,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4197,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4210,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4159,7 +4244,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4256,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4269,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4206,7 +4291,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4218,7 +4303,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4231,7 +4316,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4258,7 +4343,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4270,7 +4355,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4283,7 +4368,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4305,7 +4390,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4402,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4415,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4371,7 +4456,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4468,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4481,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4444,7 +4529,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4541,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4554,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4525,7 +4610,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4537,7 +4622,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4550,7 +4635,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4614,7 +4699,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4626,7 +4711,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4639,7 +4724,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -4673,7 +4758,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4770,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4725,7 +4810,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4737,7 +4822,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4772,7 +4857,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xda\x1b\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xa1\x1c\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4845,7 +4930,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05evict\x18M \x01(\v2\x11.tiercel.v1.EvictH\x00R\x05evict\x12-\n" +
 	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinH\x00R\x06setPin\x12B\n" +
 	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\rchangeRelease\x12B\n" +
-	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectoryB\x06\n" +
+	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x12E\n" +
+	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenanceB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -5117,7 +5203,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0eChangeJobState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12$\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x14.tiercel.v1.JobStateR\x02to\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"S\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"s\n" +
+	"\x0eSetMaintenance\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
+	"\vduration_ms\x18\x03 \x01(\x03R\n" +
+	"durationMs\x12\x18\n" +
+	"\aexpired\x18\x04 \x01(\x04R\aexpired\"S\n" +
 	"\vSetDraining\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1a\n" +
 	"\bdraining\x18\x02 \x01(\bR\bdraining\x12\x14\n" +
@@ -5204,7 +5296,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -5248,42 +5340,43 @@ var file_messages_commands_proto_goTypes = []any{
 	(*CreateJob)(nil),          // 39: tiercel.v1.CreateJob
 	(*UpdateJob)(nil),          // 40: tiercel.v1.UpdateJob
 	(*ChangeJobState)(nil),     // 41: tiercel.v1.ChangeJobState
-	(*SetDraining)(nil),        // 42: tiercel.v1.SetDraining
-	(*SetSettings)(nil),        // 43: tiercel.v1.SetSettings
-	(*SetTier)(nil),            // 44: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),     // 45: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),         // 46: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),    // 47: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),           // 48: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),        // 49: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),       // 50: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),     // 51: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 52: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 53: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),        // 54: tiercel.v1.MarkScanned
-	nil,                        // 55: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 56: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 57: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 58: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 59: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 60: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),      // 61: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),      // 62: tiercel.v1.MoveDirectory
-	(*TierRow)(nil),            // 63: tiercel.v1.TierRow
-	(*Settings)(nil),           // 64: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 65: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),         // 66: tiercel.v1.ObjectLock
-	(*Extent)(nil),             // 67: tiercel.v1.Extent
-	(VersioningState)(0),       // 68: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 69: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 70: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 71: tiercel.v1.Election
-	(WorkerState)(0),           // 72: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 73: tiercel.v1.StormBrake
-	(JobKind)(0),               // 74: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 75: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 76: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 77: tiercel.v1.LicenseRow
+	(*SetMaintenance)(nil),     // 42: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),        // 43: tiercel.v1.SetDraining
+	(*SetSettings)(nil),        // 44: tiercel.v1.SetSettings
+	(*SetTier)(nil),            // 45: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),     // 46: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),         // 47: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),    // 48: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),           // 49: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),        // 50: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),       // 51: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),     // 52: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 53: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 54: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),        // 55: tiercel.v1.MarkScanned
+	nil,                        // 56: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 57: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 58: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 59: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 60: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 61: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),      // 62: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),      // 63: tiercel.v1.MoveDirectory
+	(*TierRow)(nil),            // 64: tiercel.v1.TierRow
+	(*Settings)(nil),           // 65: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 66: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),         // 67: tiercel.v1.ObjectLock
+	(*Extent)(nil),             // 68: tiercel.v1.Extent
+	(VersioningState)(0),       // 69: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 70: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 71: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 72: tiercel.v1.Election
+	(WorkerState)(0),           // 73: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 74: tiercel.v1.StormBrake
+	(JobKind)(0),               // 75: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 76: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 77: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 78: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5312,75 +5405,76 @@ var file_messages_commands_proto_depIdxs = []int32{
 	39, // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
 	40, // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
 	41, // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	42, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	43, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	44, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	45, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	46, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	47, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	48, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	49, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	50, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	51, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	52, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	53, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	43, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	44, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	45, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	46, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	47, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	48, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	49, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	50, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	51, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	52, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	53, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	54, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
 	28, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
 	29, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
 	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
 	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
 	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	58, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	54, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	59, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	55, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
 	37, // 46: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	59, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	60, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
 	16, // 48: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	60, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	61, // 50: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	62, // 51: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	63, // 52: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	64, // 53: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	46, // 54: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	55, // 55: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 56: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	65, // 57: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	66, // 58: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	5,  // 59: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	67, // 60: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 61: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 62: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 63: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 64: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 65: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	68, // 66: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	69, // 67: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 68: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	56, // 69: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	66, // 70: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	57, // 71: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	67, // 72: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 73: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	70, // 74: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	71, // 75: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	72, // 76: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	72, // 77: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	73, // 78: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 79: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 80: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	67, // 81: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	67, // 82: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	74, // 83: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	75, // 84: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	76, // 85: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	64, // 86: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	63, // 87: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	77, // 88: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 89: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	90, // [90:90] is the sub-list for method output_type
-	90, // [90:90] is the sub-list for method input_type
-	90, // [90:90] is the sub-list for extension type_name
-	90, // [90:90] is the sub-list for extension extendee
-	0,  // [0:90] is the sub-list for field type_name
+	61, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	62, // 50: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	63, // 51: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	42, // 52: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	64, // 53: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	65, // 54: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	47, // 55: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	56, // 56: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 57: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	66, // 58: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	67, // 59: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	5,  // 60: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	68, // 61: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 62: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 63: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 64: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 65: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 66: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	69, // 67: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	70, // 68: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 69: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	57, // 70: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	67, // 71: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	58, // 72: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	68, // 73: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 74: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	71, // 75: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	72, // 76: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	73, // 77: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	73, // 78: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	74, // 79: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 80: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 81: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	68, // 82: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	68, // 83: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	75, // 84: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	76, // 85: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	77, // 86: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	65, // 87: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	64, // 88: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	78, // 89: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 90: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	91, // [91:91] is the sub-list for method output_type
+	91, // [91:91] is the sub-list for method input_type
+	91, // [91:91] is the sub-list for extension type_name
+	91, // [91:91] is the sub-list for extension extendee
+	0,  // [0:91] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5448,6 +5542,7 @@ func file_messages_commands_proto_init() {
 		(*Command_SetPin)(nil),
 		(*Command_ChangeRelease)(nil),
 		(*Command_MoveDirectory)(nil),
+		(*Command_SetMaintenance)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
@@ -5456,7 +5551,7 @@ func file_messages_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -564,7 +564,9 @@ type WorkerInfo struct {
 	Volumes             []*VolumeRow           `protobuf:"bytes,12,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	VolumeCount         uint64                 `protobuf:"varint,13,opt,name=volume_count,json=volumeCount,proto3" json:"volume_count,omitempty"`
 	LagBytes            uint64                 `protobuf:"varint,14,opt,name=lag_bytes,json=lagBytes,proto3" json:"lag_bytes,omitempty"`
-	LagMs               int64                  `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                                         // of its follower copies
+	LagMs               int64                  `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // of its follower copies
+	HostName            string                 `protobuf:"bytes,16,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`
+	Maintenance         *MaintenanceRow        `protobuf:"bytes,17,opt,name=maintenance,proto3" json:"maintenance,omitempty"`
 	SilentSinceUnixMs   int64                  `protobuf:"varint,30,opt,name=silent_since_unix_ms,json=silentSinceUnixMs,proto3" json:"silent_since_unix_ms,omitempty"` // set by the gateway if the worker's capacity reports are overdue
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
@@ -689,6 +691,20 @@ func (x *WorkerInfo) GetLagMs() int64 {
 		return x.LagMs
 	}
 	return 0
+}
+
+func (x *WorkerInfo) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
+func (x *WorkerInfo) GetMaintenance() *MaintenanceRow {
+	if x != nil {
+		return x.Maintenance
+	}
+	return nil
 }
 
 func (x *WorkerInfo) GetSilentSinceUnixMs() int64 {
@@ -1248,7 +1264,7 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
 	"\aworkers\x18\x03 \x03(\v2\x16.tiercel.v1.WorkerInfoR\aworkers\x12\x1c\n" +
-	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\xfd\x03\n" +
+	"\tunchecked\x18\x04 \x01(\bR\tunchecked\"\xd8\x04\n" +
 	"\n" +
 	"WorkerInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12'\n" +
@@ -1264,7 +1280,9 @@ const file_messages_membership_proto_rawDesc = "" +
 	"\avolumes\x18\f \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12!\n" +
 	"\fvolume_count\x18\r \x01(\x04R\vvolumeCount\x12\x1b\n" +
 	"\tlag_bytes\x18\x0e \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMs\x12/\n" +
+	"\x06lag_ms\x18\x0f \x01(\x03R\x05lagMs\x12\x1b\n" +
+	"\thost_name\x18\x10 \x01(\tR\bhostName\x12<\n" +
+	"\vmaintenance\x18\x11 \x01(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\x12/\n" +
 	"\x14silent_since_unix_ms\x18\x1e \x01(\x03R\x11silentSinceUnixMs\"j\n" +
 	"\x0eDescribeMaster\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:,\x92\xf4\x18(\x12\x13DescribeMasterReply\x1a\x0fdescribe master(\x02\"\xd9\x02\n" +
@@ -1343,6 +1361,7 @@ var file_messages_membership_proto_goTypes = []any{
 	(*Candidate)(nil),           // 20: tiercel.v1.Candidate
 	(*Peer)(nil),                // 21: tiercel.v1.Peer
 	(*VolumeRow)(nil),           // 22: tiercel.v1.VolumeRow
+	(*MaintenanceRow)(nil),      // 23: tiercel.v1.MaintenanceRow
 }
 var file_messages_membership_proto_depIdxs = []int32{
 	16, // 0: tiercel.v1.Heartbeat.header:type_name -> tiercel.v1.Header
@@ -1361,24 +1380,25 @@ var file_messages_membership_proto_depIdxs = []int32{
 	18, // 13: tiercel.v1.WorkerInfo.row:type_name -> tiercel.v1.WorkerRow
 	17, // 14: tiercel.v1.WorkerInfo.capacity:type_name -> tiercel.v1.CapacityReport
 	22, // 15: tiercel.v1.WorkerInfo.volumes:type_name -> tiercel.v1.VolumeRow
-	16, // 16: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
-	16, // 17: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
-	19, // 18: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
-	20, // 19: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
-	16, // 20: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
-	16, // 21: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
-	19, // 22: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
-	16, // 23: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
-	16, // 24: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
-	19, // 25: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
-	16, // 26: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
-	16, // 27: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
-	19, // 28: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
-	29, // [29:29] is the sub-list for method output_type
-	29, // [29:29] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	23, // 16: tiercel.v1.WorkerInfo.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	16, // 17: tiercel.v1.DescribeMaster.header:type_name -> tiercel.v1.Header
+	16, // 18: tiercel.v1.DescribeMasterReply.header:type_name -> tiercel.v1.Header
+	19, // 19: tiercel.v1.DescribeMasterReply.error:type_name -> tiercel.v1.Error
+	20, // 20: tiercel.v1.DescribeMasterReply.candidates:type_name -> tiercel.v1.Candidate
+	16, // 21: tiercel.v1.PromoteWorker.header:type_name -> tiercel.v1.Header
+	16, // 22: tiercel.v1.PromoteWorkerReply.header:type_name -> tiercel.v1.Header
+	19, // 23: tiercel.v1.PromoteWorkerReply.error:type_name -> tiercel.v1.Error
+	16, // 24: tiercel.v1.RemoveNode.header:type_name -> tiercel.v1.Header
+	16, // 25: tiercel.v1.RemoveNodeReply.header:type_name -> tiercel.v1.Header
+	19, // 26: tiercel.v1.RemoveNodeReply.error:type_name -> tiercel.v1.Error
+	16, // 27: tiercel.v1.ReleaseBrake.header:type_name -> tiercel.v1.Header
+	16, // 28: tiercel.v1.ReleaseBrakeReply.header:type_name -> tiercel.v1.Header
+	19, // 29: tiercel.v1.ReleaseBrakeReply.error:type_name -> tiercel.v1.Error
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_messages_membership_proto_init() }

@@ -241,6 +241,7 @@ type StartJobReply struct {
 	Blockers        []string               `protobuf:"bytes,7,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	EstimateSeconds float64                `protobuf:"fixed64,8,opt,name=estimate_seconds,json=estimateSeconds,proto3" json:"estimate_seconds,omitempty"` // 0: not known
 	Warnings        []string               `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`                                        // the resulting shortages (cluster/shortage)
+	Jobs            []*JobInfo             `protobuf:"bytes,10,rep,name=jobs,proto3" json:"jobs,omitempty"`                                               // of DrainHost, instead of job
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -334,6 +335,13 @@ func (x *StartJobReply) GetEstimateSeconds() float64 {
 func (x *StartJobReply) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *StartJobReply) GetJobs() []*JobInfo {
+	if x != nil {
+		return x.Jobs
 	}
 	return nil
 }
@@ -483,6 +491,349 @@ func (x *DrainWorker) GetDryRun() bool {
 	return false
 }
 
+// POST and DELETE /cluster/hosts/{id}/drain. host is a name or an id.
+type DrainHost struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	Cancel        bool                   `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
+	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrainHost) Reset() {
+	*x = DrainHost{}
+	mi := &file_messages_repair_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrainHost) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrainHost) ProtoMessage() {}
+
+func (x *DrainHost) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrainHost.ProtoReflect.Descriptor instead.
+func (*DrainHost) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *DrainHost) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *DrainHost) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *DrainHost) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
+}
+
+func (x *DrainHost) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// POST and DELETE /cluster/hosts/{id}/maintenance. host is a name or an id.
+type ChangeMaintenance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
+	DurationMs    int64                  `protobuf:"varint,3,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // 0 ends the maintenance
+	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Force         bool                   `protobuf:"varint,5,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMaintenance) Reset() {
+	*x = ChangeMaintenance{}
+	mi := &file_messages_repair_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMaintenance) ProtoMessage() {}
+
+func (x *ChangeMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMaintenance.ProtoReflect.Descriptor instead.
+func (*ChangeMaintenance) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ChangeMaintenance) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *ChangeMaintenance) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *ChangeMaintenance) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
+func (x *ChangeMaintenance) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ChangeMaintenance) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+type ListMaintenance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMaintenance) Reset() {
+	*x = ListMaintenance{}
+	mi := &file_messages_repair_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMaintenance) ProtoMessage() {}
+
+func (x *ListMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMaintenance.ProtoReflect.Descriptor instead.
+func (*ListMaintenance) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListMaintenance) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+type MaintenanceReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Hosts         []*HostMaintenance     `protobuf:"bytes,3,rep,name=hosts,proto3" json:"hosts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaintenanceReply) Reset() {
+	*x = MaintenanceReply{}
+	mi := &file_messages_repair_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaintenanceReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaintenanceReply) ProtoMessage() {}
+
+func (x *MaintenanceReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaintenanceReply.ProtoReflect.Descriptor instead.
+func (*MaintenanceReply) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MaintenanceReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *MaintenanceReply) GetError() *Error {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *MaintenanceReply) GetHosts() []*HostMaintenance {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+// A host can be stopped safely if it has no blockers and nothing is pending.
+type HostMaintenance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Workers       uint32                 `protobuf:"varint,2,opt,name=workers,proto3" json:"workers,omitempty"`
+	WorkersUp     uint32                 `protobuf:"varint,3,opt,name=workers_up,json=workersUp,proto3" json:"workers_up,omitempty"`
+	UntilUnixMs   int64                  `protobuf:"varint,4,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"` // 0: it is not in maintenance
+	Blockers      []string               `protobuf:"bytes,5,rep,name=blockers,proto3" json:"blockers,omitempty"`                             // what would fail without the host
+	Pending       []string               `protobuf:"bytes,6,rep,name=pending,proto3" json:"pending,omitempty"`                               // what the cluster resolves by itself during the maintenance
+	Warnings      []string               `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`                             // other consequences
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HostMaintenance) Reset() {
+	*x = HostMaintenance{}
+	mi := &file_messages_repair_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HostMaintenance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HostMaintenance) ProtoMessage() {}
+
+func (x *HostMaintenance) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_repair_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HostMaintenance.ProtoReflect.Descriptor instead.
+func (*HostMaintenance) Descriptor() ([]byte, []int) {
+	return file_messages_repair_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *HostMaintenance) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *HostMaintenance) GetWorkers() uint32 {
+	if x != nil {
+		return x.Workers
+	}
+	return 0
+}
+
+func (x *HostMaintenance) GetWorkersUp() uint32 {
+	if x != nil {
+		return x.WorkersUp
+	}
+	return 0
+}
+
+func (x *HostMaintenance) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *HostMaintenance) GetBlockers() []string {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
+}
+
+func (x *HostMaintenance) GetPending() []string {
+	if x != nil {
+		return x.Pending
+	}
+	return nil
+}
+
+func (x *HostMaintenance) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // POST /cluster/scrub; answered by StartJobReply.
 type StartScrub struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -494,7 +845,7 @@ type StartScrub struct {
 
 func (x *StartScrub) Reset() {
 	*x = StartScrub{}
-	mi := &file_messages_repair_proto_msgTypes[6]
+	mi := &file_messages_repair_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +857,7 @@ func (x *StartScrub) String() string {
 func (*StartScrub) ProtoMessage() {}
 
 func (x *StartScrub) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[6]
+	mi := &file_messages_repair_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +870,7 @@ func (x *StartScrub) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartScrub.ProtoReflect.Descriptor instead.
 func (*StartScrub) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{6}
+	return file_messages_repair_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StartScrub) GetHeader() *Header {
@@ -547,7 +898,7 @@ type ListJobs struct {
 
 func (x *ListJobs) Reset() {
 	*x = ListJobs{}
-	mi := &file_messages_repair_proto_msgTypes[7]
+	mi := &file_messages_repair_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +910,7 @@ func (x *ListJobs) String() string {
 func (*ListJobs) ProtoMessage() {}
 
 func (x *ListJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[7]
+	mi := &file_messages_repair_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +923,7 @@ func (x *ListJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobs.ProtoReflect.Descriptor instead.
 func (*ListJobs) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{7}
+	return file_messages_repair_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListJobs) GetHeader() *Header {
@@ -607,7 +958,7 @@ type ListJobsReply struct {
 
 func (x *ListJobsReply) Reset() {
 	*x = ListJobsReply{}
-	mi := &file_messages_repair_proto_msgTypes[8]
+	mi := &file_messages_repair_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -619,7 +970,7 @@ func (x *ListJobsReply) String() string {
 func (*ListJobsReply) ProtoMessage() {}
 
 func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[8]
+	mi := &file_messages_repair_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -632,7 +983,7 @@ func (x *ListJobsReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsReply.ProtoReflect.Descriptor instead.
 func (*ListJobsReply) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{8}
+	return file_messages_repair_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListJobsReply) GetHeader() *Header {
@@ -668,7 +1019,7 @@ type JobInfo struct {
 
 func (x *JobInfo) Reset() {
 	*x = JobInfo{}
-	mi := &file_messages_repair_proto_msgTypes[9]
+	mi := &file_messages_repair_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -680,7 +1031,7 @@ func (x *JobInfo) String() string {
 func (*JobInfo) ProtoMessage() {}
 
 func (x *JobInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[9]
+	mi := &file_messages_repair_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -693,7 +1044,7 @@ func (x *JobInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobInfo.ProtoReflect.Descriptor instead.
 func (*JobInfo) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{9}
+	return file_messages_repair_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *JobInfo) GetRow() *JobRow {
@@ -735,7 +1086,7 @@ type ChangeJob struct {
 
 func (x *ChangeJob) Reset() {
 	*x = ChangeJob{}
-	mi := &file_messages_repair_proto_msgTypes[10]
+	mi := &file_messages_repair_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -747,7 +1098,7 @@ func (x *ChangeJob) String() string {
 func (*ChangeJob) ProtoMessage() {}
 
 func (x *ChangeJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[10]
+	mi := &file_messages_repair_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -760,7 +1111,7 @@ func (x *ChangeJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJob.ProtoReflect.Descriptor instead.
 func (*ChangeJob) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{10}
+	return file_messages_repair_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeJob) GetHeader() *Header {
@@ -793,7 +1144,7 @@ type DescribeReplication struct {
 
 func (x *DescribeReplication) Reset() {
 	*x = DescribeReplication{}
-	mi := &file_messages_repair_proto_msgTypes[11]
+	mi := &file_messages_repair_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -805,7 +1156,7 @@ func (x *DescribeReplication) String() string {
 func (*DescribeReplication) ProtoMessage() {}
 
 func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[11]
+	mi := &file_messages_repair_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -818,7 +1169,7 @@ func (x *DescribeReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplication.ProtoReflect.Descriptor instead.
 func (*DescribeReplication) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{11}
+	return file_messages_repair_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeReplication) GetHeader() *Header {
@@ -840,7 +1191,7 @@ type DescribeReplicationReply struct {
 
 func (x *DescribeReplicationReply) Reset() {
 	*x = DescribeReplicationReply{}
-	mi := &file_messages_repair_proto_msgTypes[12]
+	mi := &file_messages_repair_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1203,7 @@ func (x *DescribeReplicationReply) String() string {
 func (*DescribeReplicationReply) ProtoMessage() {}
 
 func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[12]
+	mi := &file_messages_repair_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1216,7 @@ func (x *DescribeReplicationReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReplicationReply.ProtoReflect.Descriptor instead.
 func (*DescribeReplicationReply) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{12}
+	return file_messages_repair_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DescribeReplicationReply) GetHeader() *Header {
@@ -914,7 +1265,7 @@ type TierReplication struct {
 
 func (x *TierReplication) Reset() {
 	*x = TierReplication{}
-	mi := &file_messages_repair_proto_msgTypes[13]
+	mi := &file_messages_repair_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -926,7 +1277,7 @@ func (x *TierReplication) String() string {
 func (*TierReplication) ProtoMessage() {}
 
 func (x *TierReplication) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_repair_proto_msgTypes[13]
+	mi := &file_messages_repair_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -939,7 +1290,7 @@ func (x *TierReplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierReplication.ProtoReflect.Descriptor instead.
 func (*TierReplication) Descriptor() ([]byte, []int) {
-	return file_messages_repair_proto_rawDescGZIP(), []int{13}
+	return file_messages_repair_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TierReplication) GetTier() uint32 {
@@ -1032,7 +1383,7 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\x0eStartRebalance\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12(\n" +
-	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond:*\x92\xf4\x18&\b\x01\x12\rStartJobReply\x1a\x11start a rebalance \x01\"\xd9\x02\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond:*\x92\xf4\x18&\b\x01\x12\rStartJobReply\x1a\x11start a rebalance \x01\"\x82\x03\n" +
 	"\rStartJobReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12%\n" +
@@ -1044,7 +1395,9 @@ const file_messages_repair_proto_rawDesc = "" +
 	"plan_items\x18\x06 \x01(\x04R\tplanItems\x12\x1a\n" +
 	"\bblockers\x18\a \x03(\tR\bblockers\x12)\n" +
 	"\x10estimate_seconds\x18\b \x01(\x01R\x0festimateSeconds\x12\x1a\n" +
-	"\bwarnings\x18\t \x03(\tR\bwarnings\"q\n" +
+	"\bwarnings\x18\t \x03(\tR\bwarnings\x12'\n" +
+	"\x04jobs\x18\n" +
+	" \x03(\v2\x13.tiercel.v1.JobInfoR\x04jobs\"q\n" +
 	"\vPlannedMove\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -1055,7 +1408,34 @@ const file_messages_repair_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun:\x1e\x92\xf4\x18\x1a\b\x01\x12\rStartJobReply\x1a\x05drain \x01\"\x8a\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun:\x1e\x92\xf4\x18\x1a\b\x01\x12\rStartJobReply\x1a\x05drain \x01\"\x9c\x01\n" +
+	"\tDrainHost\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x16\n" +
+	"\x06cancel\x18\x03 \x01(\bR\x06cancel\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun:\x1e\x92\xf4\x18\x1a\b\x01\x12\rStartJobReply\x1a\x05drain \x01\"\xcc\x01\n" +
+	"\x11ChangeMaintenance\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04host\x18\x02 \x01(\tR\x04host\x12\x1f\n" +
+	"\vduration_ms\x18\x03 \x01(\x03R\n" +
+	"durationMs\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x14\n" +
+	"\x05force\x18\x05 \x01(\bR\x05force:'\x92\xf4\x18#\b\x01\x12\x10MaintenanceReply\x1a\vmaintenance \x01\"k\n" +
+	"\x0fListMaintenance\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header:,\x92\xf4\x18(\b\x01\x12\x10MaintenanceReply\x1a\x10list maintenance(\x01\"\x9a\x01\n" +
+	"\x10MaintenanceReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
+	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x121\n" +
+	"\x05hosts\x18\x03 \x03(\v2\x1b.tiercel.v1.HostMaintenanceR\x05hosts\"\xd4\x01\n" +
+	"\x0fHostMaintenance\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aworkers\x18\x02 \x01(\rR\aworkers\x12\x1d\n" +
+	"\n" +
+	"workers_up\x18\x03 \x01(\rR\tworkersUp\x12\"\n" +
+	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12\x1a\n" +
+	"\bblockers\x18\x05 \x03(\tR\bblockers\x12\x18\n" +
+	"\apending\x18\x06 \x03(\tR\apending\x12\x1a\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\"\x8a\x01\n" +
 	"\n" +
 	"StartScrub\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12(\n" +
@@ -1111,7 +1491,7 @@ func file_messages_repair_proto_rawDescGZIP() []byte {
 	return file_messages_repair_proto_rawDescData
 }
 
-var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_messages_repair_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_messages_repair_proto_goTypes = []any{
 	(*AskBandwidth)(nil),             // 0: tiercel.v1.AskBandwidth
 	(*BandwidthGranted)(nil),         // 1: tiercel.v1.BandwidthGranted
@@ -1119,51 +1499,63 @@ var file_messages_repair_proto_goTypes = []any{
 	(*StartJobReply)(nil),            // 3: tiercel.v1.StartJobReply
 	(*PlannedMove)(nil),              // 4: tiercel.v1.PlannedMove
 	(*DrainWorker)(nil),              // 5: tiercel.v1.DrainWorker
-	(*StartScrub)(nil),               // 6: tiercel.v1.StartScrub
-	(*ListJobs)(nil),                 // 7: tiercel.v1.ListJobs
-	(*ListJobsReply)(nil),            // 8: tiercel.v1.ListJobsReply
-	(*JobInfo)(nil),                  // 9: tiercel.v1.JobInfo
-	(*ChangeJob)(nil),                // 10: tiercel.v1.ChangeJob
-	(*DescribeReplication)(nil),      // 11: tiercel.v1.DescribeReplication
-	(*DescribeReplicationReply)(nil), // 12: tiercel.v1.DescribeReplicationReply
-	(*TierReplication)(nil),          // 13: tiercel.v1.TierReplication
-	(*Header)(nil),                   // 14: tiercel.v1.Header
-	(*Error)(nil),                    // 15: tiercel.v1.Error
-	(JobKind)(0),                     // 16: tiercel.v1.JobKind
-	(*JobRow)(nil),                   // 17: tiercel.v1.JobRow
-	(JobState)(0),                    // 18: tiercel.v1.JobState
-	(*FollowerLag)(nil),              // 19: tiercel.v1.FollowerLag
+	(*DrainHost)(nil),                // 6: tiercel.v1.DrainHost
+	(*ChangeMaintenance)(nil),        // 7: tiercel.v1.ChangeMaintenance
+	(*ListMaintenance)(nil),          // 8: tiercel.v1.ListMaintenance
+	(*MaintenanceReply)(nil),         // 9: tiercel.v1.MaintenanceReply
+	(*HostMaintenance)(nil),          // 10: tiercel.v1.HostMaintenance
+	(*StartScrub)(nil),               // 11: tiercel.v1.StartScrub
+	(*ListJobs)(nil),                 // 12: tiercel.v1.ListJobs
+	(*ListJobsReply)(nil),            // 13: tiercel.v1.ListJobsReply
+	(*JobInfo)(nil),                  // 14: tiercel.v1.JobInfo
+	(*ChangeJob)(nil),                // 15: tiercel.v1.ChangeJob
+	(*DescribeReplication)(nil),      // 16: tiercel.v1.DescribeReplication
+	(*DescribeReplicationReply)(nil), // 17: tiercel.v1.DescribeReplicationReply
+	(*TierReplication)(nil),          // 18: tiercel.v1.TierReplication
+	(*Header)(nil),                   // 19: tiercel.v1.Header
+	(*Error)(nil),                    // 20: tiercel.v1.Error
+	(JobKind)(0),                     // 21: tiercel.v1.JobKind
+	(*JobRow)(nil),                   // 22: tiercel.v1.JobRow
+	(JobState)(0),                    // 23: tiercel.v1.JobState
+	(*FollowerLag)(nil),              // 24: tiercel.v1.FollowerLag
 }
 var file_messages_repair_proto_depIdxs = []int32{
-	14, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
-	14, // 1: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
-	15, // 2: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
-	14, // 3: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
-	14, // 4: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
-	15, // 5: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
-	9,  // 6: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
+	19, // 0: tiercel.v1.AskBandwidth.header:type_name -> tiercel.v1.Header
+	19, // 1: tiercel.v1.BandwidthGranted.header:type_name -> tiercel.v1.Header
+	20, // 2: tiercel.v1.BandwidthGranted.error:type_name -> tiercel.v1.Error
+	19, // 3: tiercel.v1.StartRebalance.header:type_name -> tiercel.v1.Header
+	19, // 4: tiercel.v1.StartJobReply.header:type_name -> tiercel.v1.Header
+	20, // 5: tiercel.v1.StartJobReply.error:type_name -> tiercel.v1.Error
+	14, // 6: tiercel.v1.StartJobReply.job:type_name -> tiercel.v1.JobInfo
 	4,  // 7: tiercel.v1.StartJobReply.plan:type_name -> tiercel.v1.PlannedMove
-	14, // 8: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
-	14, // 9: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
-	14, // 10: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
-	16, // 11: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
-	14, // 12: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
-	15, // 13: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
-	9,  // 14: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
-	17, // 15: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
-	4,  // 16: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
-	14, // 17: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
-	18, // 18: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
-	14, // 19: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
-	14, // 20: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
-	15, // 21: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
-	13, // 22: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
-	19, // 23: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	14, // 8: tiercel.v1.StartJobReply.jobs:type_name -> tiercel.v1.JobInfo
+	19, // 9: tiercel.v1.DrainWorker.header:type_name -> tiercel.v1.Header
+	19, // 10: tiercel.v1.DrainHost.header:type_name -> tiercel.v1.Header
+	19, // 11: tiercel.v1.ChangeMaintenance.header:type_name -> tiercel.v1.Header
+	19, // 12: tiercel.v1.ListMaintenance.header:type_name -> tiercel.v1.Header
+	19, // 13: tiercel.v1.MaintenanceReply.header:type_name -> tiercel.v1.Header
+	20, // 14: tiercel.v1.MaintenanceReply.error:type_name -> tiercel.v1.Error
+	10, // 15: tiercel.v1.MaintenanceReply.hosts:type_name -> tiercel.v1.HostMaintenance
+	19, // 16: tiercel.v1.StartScrub.header:type_name -> tiercel.v1.Header
+	19, // 17: tiercel.v1.ListJobs.header:type_name -> tiercel.v1.Header
+	21, // 18: tiercel.v1.ListJobs.kind:type_name -> tiercel.v1.JobKind
+	19, // 19: tiercel.v1.ListJobsReply.header:type_name -> tiercel.v1.Header
+	20, // 20: tiercel.v1.ListJobsReply.error:type_name -> tiercel.v1.Error
+	14, // 21: tiercel.v1.ListJobsReply.jobs:type_name -> tiercel.v1.JobInfo
+	22, // 22: tiercel.v1.JobInfo.row:type_name -> tiercel.v1.JobRow
+	4,  // 23: tiercel.v1.JobInfo.moves:type_name -> tiercel.v1.PlannedMove
+	19, // 24: tiercel.v1.ChangeJob.header:type_name -> tiercel.v1.Header
+	23, // 25: tiercel.v1.ChangeJob.to:type_name -> tiercel.v1.JobState
+	19, // 26: tiercel.v1.DescribeReplication.header:type_name -> tiercel.v1.Header
+	19, // 27: tiercel.v1.DescribeReplicationReply.header:type_name -> tiercel.v1.Header
+	20, // 28: tiercel.v1.DescribeReplicationReply.error:type_name -> tiercel.v1.Error
+	18, // 29: tiercel.v1.DescribeReplicationReply.tiers:type_name -> tiercel.v1.TierReplication
+	24, // 30: tiercel.v1.TierReplication.followers:type_name -> tiercel.v1.FollowerLag
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_messages_repair_proto_init() }
@@ -1181,7 +1573,7 @@ func file_messages_repair_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_repair_proto_rawDesc), len(file_messages_repair_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2134,6 +2134,7 @@ type WorkerRow struct {
 	Http          string `protobuf:"bytes,16,opt,name=http,proto3" json:"http,omitempty"`
 	DcAsked       string `protobuf:"bytes,15,opt,name=dc_asked,json=dcAsked,proto3" json:"dc_asked,omitempty"` // datacenter label of its newest start, if the licence does not allow that label yet
 	Name          string `protobuf:"bytes,20,opt,name=name,proto3" json:"name,omitempty"`                      // as configured; cluster/names validates it and makes it unique
+	Hostname      string `protobuf:"bytes,21,opt,name=hostname,proto3" json:"hostname,omitempty"`              // of the machine; empty if an operator has set the host label
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2287,6 +2288,13 @@ func (x *WorkerRow) GetName() string {
 	return ""
 }
 
+func (x *WorkerRow) GetHostname() string {
+	if x != nil {
+		return x.Hostname
+	}
+	return ""
+}
+
 // WorkerTransition is one change of a worker's health, with its cause.
 type WorkerTransition struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2403,9 +2411,10 @@ type ClusterRow struct {
 	TermStarts []*TermStart `protobuf:"bytes,90,rep,name=term_starts,json=termStarts,proto3" json:"term_starts,omitempty"`
 	// Replica generations that this log has left out, in ascending order, 256 ranges at most. A copy that
 	// has one of them was made by a master whose part of the log is lost: it is never deleted.
-	NeverGiven      []*VolumeRange `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
-	Pins            []*BackupPin   `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
-	ExpiredSnapshot uint64         `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
+	NeverGiven      []*VolumeRange    `protobuf:"bytes,91,rep,name=never_given,json=neverGiven,proto3" json:"never_given,omitempty"`
+	Pins            []*BackupPin      `protobuf:"bytes,92,rep,name=pins,proto3" json:"pins,omitempty"`                                               // oldest first
+	ExpiredSnapshot uint64            `protobuf:"varint,93,opt,name=expired_snapshot,json=expiredSnapshot,proto3" json:"expired_snapshot,omitempty"` // of the newest pin that has expired or was released
+	Maintenance     []*MaintenanceRow `protobuf:"bytes,94,rep,name=maintenance,proto3" json:"maintenance,omitempty"`                                 // one for each host in maintenance
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2608,6 +2617,90 @@ func (x *ClusterRow) GetExpiredSnapshot() uint64 {
 	return 0
 }
 
+func (x *ClusterRow) GetMaintenance() []*MaintenanceRow {
+	if x != nil {
+		return x.Maintenance
+	}
+	return nil
+}
+
+// A period in which a host may be down without being repaired.
+type MaintenanceRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`                             // as returned by WorkerRow.HostID
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                             // of the host at the start, for events
+	StartedAt     uint64                 `protobuf:"varint,3,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"` // log index
+	UntilUnixMs   int64                  `protobuf:"varint,4,opt,name=until_unix_ms,json=untilUnixMs,proto3" json:"until_unix_ms,omitempty"`
+	DurationMs    int64                  `protobuf:"varint,5,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaintenanceRow) Reset() {
+	*x = MaintenanceRow{}
+	mi := &file_messages_rows_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaintenanceRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaintenanceRow) ProtoMessage() {}
+
+func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
+func (*MaintenanceRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *MaintenanceRow) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *MaintenanceRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MaintenanceRow) GetStartedAt() uint64 {
+	if x != nil {
+		return x.StartedAt
+	}
+	return 0
+}
+
+func (x *MaintenanceRow) GetUntilUnixMs() int64 {
+	if x != nil {
+		return x.UntilUnixMs
+	}
+	return 0
+}
+
+func (x *MaintenanceRow) GetDurationMs() int64 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
+}
+
 type TermStart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Term          uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
@@ -2618,7 +2711,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2723,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2736,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2688,7 +2781,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2793,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2806,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2838,7 +2931,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2850,7 +2943,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2863,7 +2956,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -2908,7 +3001,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3013,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3026,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3097,7 +3190,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3202,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3215,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3263,7 +3356,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3275,7 +3368,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3288,7 +3381,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3325,7 +3418,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3430,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3443,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3396,7 +3489,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3408,7 +3501,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3421,7 +3514,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3496,7 +3589,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3601,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3614,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3632,7 +3725,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3737,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3778,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3697,7 +3790,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4035,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x121\n" +
 	"\x06result\x18\x04 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
 	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05batch\x18\x06 \x01(\bR\x05batch\"\x91\x04\n" +
+	"\x05batch\x18\x06 \x01(\bR\x05batch\"\xad\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -3962,7 +4055,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bdraining\x18\x0e \x01(\bR\bdraining\x12\x12\n" +
 	"\x04http\x18\x10 \x01(\tR\x04http\x12\x19\n" +
 	"\bdc_asked\x18\x0f \x01(\tR\adcAsked\x12\x12\n" +
-	"\x04name\x18\x14 \x01(\tR\x04name\"\xca\x01\n" +
+	"\x04name\x18\x14 \x01(\tR\x04name\x12\x1a\n" +
+	"\bhostname\x18\x15 \x01(\tR\bhostname\"\xca\x01\n" +
 	"\x10WorkerTransition\x12+\n" +
 	"\x04from\x18\x01 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x04from\x12'\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x02to\x12\x16\n" +
@@ -3970,7 +4064,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\xdf\a\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\x9d\b\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -4005,7 +4099,16 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vnever_given\x18[ \x03(\v2\x17.tiercel.v1.VolumeRangeR\n" +
 	"neverGiven\x12)\n" +
 	"\x04pins\x18\\ \x03(\v2\x15.tiercel.v1.BackupPinR\x04pins\x12)\n" +
-	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\"5\n" +
+	"\x10expired_snapshot\x18] \x01(\x04R\x0fexpiredSnapshot\x12<\n" +
+	"\vmaintenance\x18^ \x03(\v2\x1a.tiercel.v1.MaintenanceRowR\vmaintenance\"\x9c\x01\n" +
+	"\x0eMaintenanceRow\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1d\n" +
+	"\n" +
+	"started_at\x18\x03 \x01(\x04R\tstartedAt\x12\"\n" +
+	"\runtil_unix_ms\x18\x04 \x01(\x03R\vuntilUnixMs\x12\x1f\n" +
+	"\vduration_ms\x18\x05 \x01(\x03R\n" +
+	"durationMs\"5\n" +
 	"\tTermStart\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\"\x9f\x04\n" +
@@ -4192,7 +4295,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
@@ -4222,72 +4325,74 @@ var file_messages_rows_proto_goTypes = []any{
 	(*WorkerRow)(nil),        // 25: tiercel.v1.WorkerRow
 	(*WorkerTransition)(nil), // 26: tiercel.v1.WorkerTransition
 	(*ClusterRow)(nil),       // 27: tiercel.v1.ClusterRow
-	(*TermStart)(nil),        // 28: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 29: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 30: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 31: tiercel.v1.Settings
-	(*JobRow)(nil),           // 32: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 33: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 34: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 35: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 36: tiercel.v1.CommandResult
-	nil,                      // 37: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 38: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 39: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 40: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),     // 41: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),  // 42: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 43: tiercel.v1.BackupPin
-	(*Release)(nil),          // 44: tiercel.v1.Release
+	(*MaintenanceRow)(nil),   // 28: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),        // 29: tiercel.v1.TermStart
+	(*LicenseRow)(nil),       // 30: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),      // 31: tiercel.v1.VolumeRange
+	(*Settings)(nil),         // 32: tiercel.v1.Settings
+	(*JobRow)(nil),           // 33: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 34: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),       // 35: tiercel.v1.StormBrake
+	(*TierRow)(nil),          // 36: tiercel.v1.TierRow
+	(*CommandResult)(nil),    // 37: tiercel.v1.CommandResult
+	nil,                      // 38: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),   // 39: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),   // 40: tiercel.v1.ExpiredRow.Gap
+	nil,                      // 41: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),     // 42: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),  // 43: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),        // 44: tiercel.v1.BackupPin
+	(*Release)(nil),          // 45: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	37, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	38, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	41, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	38, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	42, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	39, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	9,  // 6: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
 	5,  // 7: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 8: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	11, // 9: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	12, // 10: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	30, // 11: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	30, // 12: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	31, // 11: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	31, // 12: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
 	16, // 13: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
 	15, // 14: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
 	17, // 15: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 16: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
 	8,  // 17: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	39, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	40, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	17, // 19: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	42, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	42, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	43, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	43, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	22, // 22: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	36, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	36, // 24: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	37, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	37, // 24: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
 	2,  // 25: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
 	26, // 26: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	2,  // 27: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
 	2,  // 28: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	35, // 29: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	34, // 30: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	31, // 31: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	29, // 32: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	30, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	28, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	30, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	43, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	3,  // 37: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 38: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	33, // 39: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	40, // 40: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	44, // 41: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	36, // 29: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	35, // 30: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	32, // 31: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	30, // 32: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	31, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	29, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	31, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	44, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	28, // 37: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 38: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 39: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	34, // 40: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	41, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	45, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4306,7 +4411,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   36,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

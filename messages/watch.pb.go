@@ -78,39 +78,42 @@ func (Election_Cause) EnumDescriptor() ([]byte, []int) {
 type EventRow_Kind int32
 
 const (
-	EventRow_UNKNOWN            EventRow_Kind = 0
-	EventRow_FOUNDED            EventRow_Kind = 1 // subject: the cluster
-	EventRow_VERSION_RAISED     EventRow_Kind = 2 // number: the version
-	EventRow_TAKEN_OVER         EventRow_Kind = 3 // number: the generation
-	EventRow_RECOVERED          EventRow_Kind = 4 // number: the generation
-	EventRow_MASTER_ELECTED     EventRow_Kind = 5 // subject: the old master
-	EventRow_MASTER_CHOSEN      EventRow_Kind = 6 // by an operator
-	EventRow_WORKER_JOINED      EventRow_Kind = 7 // subject: its address
-	EventRow_WORKER_RESTARTED   EventRow_Kind = 8 // subject: the version of its program
-	EventRow_WORKER_CHANGED     EventRow_Kind = 9
-	EventRow_JOB_STARTED        EventRow_Kind = 10 // number: the job
-	EventRow_JOB_CHANGED        EventRow_Kind = 11 // number: the job
-	EventRow_BRAKE_ENGAGED      EventRow_Kind = 12
-	EventRow_BRAKE_RELEASED     EventRow_Kind = 13
-	EventRow_COPY_DAMAGED       EventRow_Kind = 14 // number: the volume
-	EventRow_CONTENT_LOST       EventRow_Kind = 15 // number: the volume
-	EventRow_SETTINGS_CHANGED   EventRow_Kind = 16
-	EventRow_TIER_CHANGED       EventRow_Kind = 17 // number: the tier
-	EventRow_QUOTA_SET          EventRow_Kind = 18 // subject: the tenant; number: bytes
-	EventRow_QUOTA_REMOVED      EventRow_Kind = 19 // subject: the tenant
-	EventRow_LICENSE_INSTALLED  EventRow_Kind = 20
-	EventRow_LICENSE_EXPIRED    EventRow_Kind = 21
-	EventRow_LICENSE_REVIVED    EventRow_Kind = 22 // subject: the licence
-	EventRow_LINK_ADDED         EventRow_Kind = 23
-	EventRow_LINK_REMOVED       EventRow_Kind = 24
-	EventRow_LINK_PAUSED        EventRow_Kind = 25
-	EventRow_LINK_RESUMED       EventRow_Kind = 26
-	EventRow_LINK_TURNED        EventRow_Kind = 27 // subject: the link
-	EventRow_LIFECYCLE_CHANGED  EventRow_Kind = 28 // subject: the tenant
-	EventRow_FILES_EXPIRED      EventRow_Kind = 29
-	EventRow_FILES_EVICTED      EventRow_Kind = 30 // since the last such event
-	EventRow_FILE_LIMIT_SET     EventRow_Kind = 31
-	EventRow_FILE_LIMIT_REMOVED EventRow_Kind = 32 // subject: the tenant; number: files
+	EventRow_UNKNOWN             EventRow_Kind = 0
+	EventRow_FOUNDED             EventRow_Kind = 1 // subject: the cluster
+	EventRow_VERSION_RAISED      EventRow_Kind = 2 // number: the version
+	EventRow_TAKEN_OVER          EventRow_Kind = 3 // number: the generation
+	EventRow_RECOVERED           EventRow_Kind = 4 // number: the generation
+	EventRow_MASTER_ELECTED      EventRow_Kind = 5 // subject: the old master
+	EventRow_MASTER_CHOSEN       EventRow_Kind = 6 // by an operator
+	EventRow_WORKER_JOINED       EventRow_Kind = 7 // subject: its address
+	EventRow_WORKER_RESTARTED    EventRow_Kind = 8 // subject: the version of its program
+	EventRow_WORKER_CHANGED      EventRow_Kind = 9
+	EventRow_JOB_STARTED         EventRow_Kind = 10 // number: the job
+	EventRow_JOB_CHANGED         EventRow_Kind = 11 // number: the job
+	EventRow_BRAKE_ENGAGED       EventRow_Kind = 12
+	EventRow_BRAKE_RELEASED      EventRow_Kind = 13
+	EventRow_COPY_DAMAGED        EventRow_Kind = 14 // number: the volume
+	EventRow_CONTENT_LOST        EventRow_Kind = 15 // number: the volume
+	EventRow_SETTINGS_CHANGED    EventRow_Kind = 16
+	EventRow_TIER_CHANGED        EventRow_Kind = 17 // number: the tier
+	EventRow_QUOTA_SET           EventRow_Kind = 18 // subject: the tenant; number: bytes
+	EventRow_QUOTA_REMOVED       EventRow_Kind = 19 // subject: the tenant
+	EventRow_LICENSE_INSTALLED   EventRow_Kind = 20
+	EventRow_LICENSE_EXPIRED     EventRow_Kind = 21
+	EventRow_LICENSE_REVIVED     EventRow_Kind = 22 // subject: the licence
+	EventRow_LINK_ADDED          EventRow_Kind = 23
+	EventRow_LINK_REMOVED        EventRow_Kind = 24
+	EventRow_LINK_PAUSED         EventRow_Kind = 25
+	EventRow_LINK_RESUMED        EventRow_Kind = 26
+	EventRow_LINK_TURNED         EventRow_Kind = 27 // subject: the link
+	EventRow_LIFECYCLE_CHANGED   EventRow_Kind = 28 // subject: the tenant
+	EventRow_FILES_EXPIRED       EventRow_Kind = 29
+	EventRow_FILES_EVICTED       EventRow_Kind = 30 // since the last such event
+	EventRow_FILE_LIMIT_SET      EventRow_Kind = 31
+	EventRow_FILE_LIMIT_REMOVED  EventRow_Kind = 32 // subject: the tenant; number: files
+	EventRow_MAINTENANCE_STARTED EventRow_Kind = 33 // subject: the host; number: milliseconds
+	EventRow_MAINTENANCE_ENDED   EventRow_Kind = 34
+	EventRow_MAINTENANCE_EXPIRED EventRow_Kind = 35 // subject: the host
 )
 
 // Enum value maps for EventRow_Kind.
@@ -149,41 +152,47 @@ var (
 		30: "FILES_EVICTED",
 		31: "FILE_LIMIT_SET",
 		32: "FILE_LIMIT_REMOVED",
+		33: "MAINTENANCE_STARTED",
+		34: "MAINTENANCE_ENDED",
+		35: "MAINTENANCE_EXPIRED",
 	}
 	EventRow_Kind_value = map[string]int32{
-		"UNKNOWN":            0,
-		"FOUNDED":            1,
-		"VERSION_RAISED":     2,
-		"TAKEN_OVER":         3,
-		"RECOVERED":          4,
-		"MASTER_ELECTED":     5,
-		"MASTER_CHOSEN":      6,
-		"WORKER_JOINED":      7,
-		"WORKER_RESTARTED":   8,
-		"WORKER_CHANGED":     9,
-		"JOB_STARTED":        10,
-		"JOB_CHANGED":        11,
-		"BRAKE_ENGAGED":      12,
-		"BRAKE_RELEASED":     13,
-		"COPY_DAMAGED":       14,
-		"CONTENT_LOST":       15,
-		"SETTINGS_CHANGED":   16,
-		"TIER_CHANGED":       17,
-		"QUOTA_SET":          18,
-		"QUOTA_REMOVED":      19,
-		"LICENSE_INSTALLED":  20,
-		"LICENSE_EXPIRED":    21,
-		"LICENSE_REVIVED":    22,
-		"LINK_ADDED":         23,
-		"LINK_REMOVED":       24,
-		"LINK_PAUSED":        25,
-		"LINK_RESUMED":       26,
-		"LINK_TURNED":        27,
-		"LIFECYCLE_CHANGED":  28,
-		"FILES_EXPIRED":      29,
-		"FILES_EVICTED":      30,
-		"FILE_LIMIT_SET":     31,
-		"FILE_LIMIT_REMOVED": 32,
+		"UNKNOWN":             0,
+		"FOUNDED":             1,
+		"VERSION_RAISED":      2,
+		"TAKEN_OVER":          3,
+		"RECOVERED":           4,
+		"MASTER_ELECTED":      5,
+		"MASTER_CHOSEN":       6,
+		"WORKER_JOINED":       7,
+		"WORKER_RESTARTED":    8,
+		"WORKER_CHANGED":      9,
+		"JOB_STARTED":         10,
+		"JOB_CHANGED":         11,
+		"BRAKE_ENGAGED":       12,
+		"BRAKE_RELEASED":      13,
+		"COPY_DAMAGED":        14,
+		"CONTENT_LOST":        15,
+		"SETTINGS_CHANGED":    16,
+		"TIER_CHANGED":        17,
+		"QUOTA_SET":           18,
+		"QUOTA_REMOVED":       19,
+		"LICENSE_INSTALLED":   20,
+		"LICENSE_EXPIRED":     21,
+		"LICENSE_REVIVED":     22,
+		"LINK_ADDED":          23,
+		"LINK_REMOVED":        24,
+		"LINK_PAUSED":         25,
+		"LINK_RESUMED":        26,
+		"LINK_TURNED":         27,
+		"LIFECYCLE_CHANGED":   28,
+		"FILES_EXPIRED":       29,
+		"FILES_EVICTED":       30,
+		"FILE_LIMIT_SET":      31,
+		"FILE_LIMIT_REMOVED":  32,
+		"MAINTENANCE_STARTED": 33,
+		"MAINTENANCE_ENDED":   34,
+		"MAINTENANCE_EXPIRED": 35,
 	}
 )
 
@@ -1028,7 +1037,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSTARTED\x10\x01\x12\v\n" +
 	"\aSILENCE\x10\x02\x12\x0f\n" +
-	"\vHANDED_OVER\x10\x03\"\xa8\t\n" +
+	"\vHANDED_OVER\x10\x03\"\xf1\t\n" +
 	"\bEventRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\n" +
@@ -1045,7 +1054,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\tjob_state\x18\v \x01(\x0e2\x14.tiercel.v1.JobStateR\bjobState\x127\n" +
 	"\fold_settings\x18\f \x01(\v2\x14.tiercel.v1.SettingsR\voldSettings\x127\n" +
 	"\fnew_settings\x18\r \x01(\v2\x14.tiercel.v1.SettingsR\vnewSettings\x12+\n" +
-	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xee\x04\n" +
+	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xb7\x05\n" +
 	"\x04Kind\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aFOUNDED\x10\x01\x12\x12\n" +
@@ -1082,7 +1091,10 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\rFILES_EXPIRED\x10\x1d\x12\x11\n" +
 	"\rFILES_EVICTED\x10\x1e\x12\x12\n" +
 	"\x0eFILE_LIMIT_SET\x10\x1f\x12\x16\n" +
-	"\x12FILE_LIMIT_REMOVED\x10 \"G\n" +
+	"\x12FILE_LIMIT_REMOVED\x10 \x12\x17\n" +
+	"\x13MAINTENANCE_STARTED\x10!\x12\x15\n" +
+	"\x11MAINTENANCE_ENDED\x10\"\x12\x17\n" +
+	"\x13MAINTENANCE_EXPIRED\x10#\"G\n" +
 	"\n" +
 	"EventQuery\x12\x19\n" +
 	"\x05after\x18\x01 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x14\n" +

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/affected"
 	"tiercel/cluster/license"
+	"tiercel/cluster/maintenance"
 	"tiercel/cluster/network"
 	"tiercel/cluster/shortage"
 	"tiercel/cluster/upgrade"
@@ -38,11 +39,12 @@ func (g *Gateway) completeStatus(s *messages.ClusterStatusReply) {
 	if len(s.Capacity) > 0 && !slices.ContainsFunc(s.Capacity, accepts) {
 		s.State = "read_only"
 	}
-	if n := g.master.SilentWorkers; n > 0 {
-		degraded = true
+	degraded = degraded || g.master.SilentWorkers > 0
+	s.Warnings = append(s.Warnings, maintenance.Warnings(s.Cluster)...)
+	if silent, n := maintenance.Unplanned(s, g.master.Silent, int(g.master.SilentWorkers)); n > 0 {
 		s.Warnings = append(s.Warnings, warning.WorkersSilent.Newf(
 			"no heartbeat from %s; start them, or remove them from the cluster if they are lost",
-			warning.NamedOf(g.master.Silent, int(n))))
+			warning.NamedOf(silent, n)))
 	}
 	// The master's warning about unreported workers travels in its capacity reports, of which it has none at first.
 	if s.Ready && len(s.Capacity) == 0 && len(s.Workers) > 1 {

@@ -68,7 +68,7 @@ func (m *Member) worker(ctx *runtime.Context, id *datadir.NodeFile) *messages.Wo
 	w := m.cfg.Worker
 	return &messages.WorkerRow{
 		Address: ctx.Runtime().Address(), DiskType: w.DiskType, Dc: w.Dc, Rack: w.Rack, Host: w.Host,
-		Version: w.Version, Http: w.Http, Name: w.Name,
+		Version: w.Version, Http: w.Http, Name: w.Name, Hostname: w.Hostname,
 		Incarnation: ctx.Runtime().Incarnation(), RaftId: id.RaftID, MaxClusterVersion: m.cfg.MaxClusterVersion,
 	}
 }

@@ -124,11 +124,11 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	opt.CatalogLoaded = func(c *rules.Catalog, conf func() *raftpb.ConfState) { h.catalog, h.conf = c, conf }
 	opt.License = signed.DevelopmentSet(h.story.level(), h.story.world.Now())
 	opt.Worker = &messages.WorkerRow{
-		DiskType: diskTypes[h.number%len(diskTypes)], Host: fmt.Sprintf("host-%d", h.number),
+		DiskType: diskTypes[h.number%len(diskTypes)], Host: h.label(),
 		Rack: fmt.Sprintf("rack-%d", h.number%2), Address: rt.Address(), Version: "sim", Incarnation: rt.Incarnation(),
 	}
 	if h.story.params.Nodes >= 7 { // two nodes on each machine, in two datacenters
-		opt.Worker.Host, opt.Worker.Dc = fmt.Sprintf("host-%d", (h.number+1)/2), fmt.Sprintf("dc-%d", (h.number+1)/2%2)
+		opt.Worker.Dc = fmt.Sprintf("dc-%d", (h.number+1)/2%2)
 	}
 	opt.Settings = settings.Defaults()
 	opt.Settings.ScrubBytesPerSecond = 32 << 10 // a copy every second or so
@@ -333,4 +333,12 @@ func (s *story) state() string {
 		b.WriteString("; ")
 	}
 	return b.String()
+}
+
+// label returns the host label of a node. Large clusters have two nodes on each machine.
+func (h *host) label() string {
+	if h.story.params.Nodes >= 7 {
+		return fmt.Sprintf("host-%d", (h.number+1)/2)
+	}
+	return fmt.Sprintf("host-%d", h.number)
 }

@@ -41,6 +41,7 @@ var repairFaults = []Fault{
 		s.drain()
 		s.duringJob(func(*messages.JobRow) { s.crashWithin(true) })
 	}},
+	{"a host is stopped for maintenance", true, (*story).maintain},
 	{"a lost node is removed", true, (*story).removeLost},
 	{"a follower is sent a damaged snapshot", true, (*story).damageSnapshot},
 }

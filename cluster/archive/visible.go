@@ -17,7 +17,8 @@ func UserVisible(cmd *messages.Command) bool {
 	case *messages.Command_DeleteFile:
 		return k.DeleteFile.GetTenant() != model.SystemTenant
 	case *messages.Command_CheckStateHash, *messages.Command_MasterStarted, *messages.Command_UpdateJob,
-		*messages.Command_ChangeWorkerState, *messages.Command_SetStormBrake, *messages.Command_KeepMaster:
+		*messages.Command_ChangeWorkerState, *messages.Command_SetStormBrake, *messages.Command_KeepMaster,
+		*messages.Command_SetMaintenance:
 		return false
 	}
 	return true

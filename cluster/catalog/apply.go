@@ -259,6 +259,8 @@ func (c *Catalog) dispatch(e entry) *messages.CommandResult {
 		return c.updateJob(e, k.UpdateJob)
 	case *messages.Command_ChangeJobState:
 		return c.changeJobState(e, k.ChangeJobState)
+	case *messages.Command_SetMaintenance:
+		return c.setMaintenance(e, k.SetMaintenance)
 	case *messages.Command_SetDraining:
 		return c.setDraining(e, k.SetDraining)
 	case *messages.Command_SetSettings:

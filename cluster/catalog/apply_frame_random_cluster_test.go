@@ -24,6 +24,7 @@ func (s *randomSite) register(node string) {
 	s.send(&messages.RegisterWorker{Node: node, Worker: &messages.WorkerRow{
 		Address: label, DiskType: "ssd", Dc: oneOf(s, "east", "west"), Rack: label, Host: node, Version: label,
 		Incarnation: s.index, RaftId: oneOf(s, 0, s.index), MaxClusterVersion: nextVersion, Http: label, Name: label,
+		Hostname: label,
 	}})
 }
 
@@ -134,6 +135,7 @@ func (s *randomSite) workers() {
 		s.send(&messages.OpenSession{Node: node, Incarnation: s.worker(node).Incarnation})
 	case n < 17:
 		s.send(&messages.SetDraining{Node: node, Draining: s.oneIn(2)})
+		s.send(&messages.SetMaintenance{Host: node, Name: node, DurationMs: int64(s.index % 3)})
 	case n < 23:
 		s.send(&messages.CreateJob{
 			Kind: oneOf(s, messages.JobKind_DRAIN, messages.JobKind_ADAPT), Subject: node, Tier: uint32(s.some(2)),

@@ -187,7 +187,7 @@ var frames = map[string]func(*frame){
 	// Workers and jobs.
 	"register_worker": frameFor(func(f *frame, m *messages.RegisterWorker) {
 		f.may("w/"+m.Node, "+ address http name disk_type dc dc_asked rack host version max_cluster_version",
-			"incarnation changed_at")
+			"hostname incarnation changed_at")
 		f.mayIf(m.Worker.RaftId != 0, "w/"+m.Node, "raft_id")
 		f.relabel()
 	}),
@@ -220,6 +220,7 @@ var frames = map[string]func(*frame){
 	"check_state_hash": clusterFrame(""),
 	"keep_master":      clusterFrame("kept_master"),
 	"raise_version":    clusterFrame("cluster_version"),
+	"set_maintenance":  clusterFrame("maintenance"),
 	"set_storm_brake":  clusterFrame("brake"),
 	"set_tier":         frameFor(func(f *frame, m *messages.SetTier) { f.may("c", "tiers."+fieldKey(m.Tier.Tier)) }),
 	"set_settings": func(f *frame) {

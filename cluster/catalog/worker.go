@@ -143,7 +143,9 @@ func (c *Catalog) relabel() {
 const DetailKeptDC = "kept_dc"
 
 func validLabels(row *messages.WorkerRow) bool {
-	for _, label := range [...]string{row.Address, row.DiskType, row.Dc, row.Rack, row.Host, row.Version, row.Http} {
+	for _, label := range [...]string{
+		row.Address, row.DiskType, row.Dc, row.Rack, row.Host, row.Hostname, row.Version, row.Http,
+	} {
 		if !validText(label, MaxNameBytes) {
 			return false
 		}

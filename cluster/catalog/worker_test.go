@@ -205,3 +205,18 @@ func TestSealVolume_WhatNobodyWhoStaysHoldsIsLostAndNoMore(t *testing.T) {
 		})
 	}
 }
+
+func TestSetMaintenance_AnExpiryDoesNotEndANewerPeriod(t *testing.T) {
+	r := newRig(t)
+	set := func(durationMs int64, expired uint64) *messages.Command {
+		return &messages.Command{Kind: &messages.Command_SetMaintenance{
+			SetMaintenance: &messages.SetMaintenance{Host: "a", DurationMs: durationMs, Expired: expired},
+		}}
+	}
+	r.refuses(model.CodeInvalidArgument, set(model.MaxMaintenance.Milliseconds()+1, 0))
+	first, second := r.mustDo(set(1000, 0)).Version, r.mustDo(set(2000, 0)).Version
+	r.mustDo(set(0, first))
+	assert.EqualValues(t, 2000, r.c.Cluster().MaintenanceOf("a").GetDurationMs())
+	r.mustDo(set(0, second))
+	assert.Empty(t, r.c.Cluster().Maintenance)
+}

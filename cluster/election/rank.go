@@ -20,6 +20,8 @@ type Candidate struct {
 	SlowDisk bool   // it is much slower than the others at the moment
 	Free     uint64 // bytes
 	Total    uint64 // bytes
+
+	Maintenance bool // its host may be stopped at any moment
 }
 
 // diskWorth orders disk types: SSD is a strong preference, not a wall.
@@ -55,33 +57,27 @@ func (c Candidate) Refusal() string {
 // they differ by nothing but the node id.
 func Compare(a, b Candidate) int {
 	return cmp.Or(
-		cmp.Compare(refused(a), refused(b)),
+		cmp.Compare(one(a.Refusal() != ""), one(b.Refusal() != "")),
 		cmp.Compare(a.State, b.State),
-		cmp.Compare(slowness(a), slowness(b)),
+		cmp.Compare(one(a.Maintenance), one(b.Maintenance)),
+		cmp.Compare(one(a.SlowDisk), one(b.SlowDisk)),
 		cmp.Compare(diskWorth[b.DiskType], diskWorth[a.DiskType]),
 		cmp.Compare(FreeClass(b.Free, b.Total), FreeClass(a.Free, a.Total)),
 	)
 }
 
 // ShouldHandOver reports whether the master should hand over to best, which must be of a better class. A master that an
-// operator promoted stays, unless it is unhealthy or its disk is slow or nearly full.
+// operator promoted stays, unless it is unhealthy or in maintenance, or its disk is slow or nearly full.
 func ShouldHandOver(self, best Candidate, promoted bool) bool {
-	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk &&
+	if promoted && self.State == messages.WorkerState_HEALTHY && !self.SlowDisk && !self.Maintenance &&
 		FreeClass(self.Free, self.Total) > 0 {
 		return false
 	}
 	return best.Node != self.Node && best.Refusal() == "" && Compare(best, self) < 0
 }
 
-func refused(c Candidate) int {
-	if c.Refusal() != "" {
-		return 1
-	}
-	return 0
-}
-
-func slowness(c Candidate) int {
-	if c.SlowDisk {
+func one(holds bool) int {
+	if holds {
 		return 1
 	}
 	return 0
@@ -98,7 +94,7 @@ func Rank(candidates []Candidate) []*messages.Candidate {
 			"health": float64(messages.WorkerState_LEFT-c.State) /
 				float64(messages.WorkerState_LEFT-messages.WorkerState_HEALTHY),
 			"disk": float64(diskWorth[c.DiskType]) / 3, "free_class": float64(FreeClass(c.Free, c.Total)) / 2,
-			"disk_speed": float64(1 - slowness(c)),
+			"disk_speed": float64(1 - one(c.SlowDisk)),
 		}
 		out[i] = &messages.Candidate{
 			Node: c.Node, RaftId: c.RaftID, Rank: uint32(i), Refusal: c.Refusal(), Terms: terms,

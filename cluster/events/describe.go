@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"tiercel/cluster/settings"
 	"tiercel/cluster/warning"
@@ -51,6 +52,9 @@ var templates = map[messages.EventRow_Kind]struct{ kind, severity, text string }
 		"{files} files ({bytes} bytes) and {number} old versions expired"},
 	messages.EventRow_FILES_EVICTED: {"lifecycle", warning.Info,
 		"{files} files ({bytes} bytes) were evicted, because their disks were short of space"},
+	messages.EventRow_MAINTENANCE_STARTED: {"worker", warning.Info, "host {subject} is in maintenance"},
+	messages.EventRow_MAINTENANCE_ENDED:   {"worker", warning.Info, "an operator ended the maintenance of {subject}"},
+	messages.EventRow_MAINTENANCE_EXPIRED: {"worker", warning.Warning, "the maintenance of {subject} expired"},
 }
 
 var workerStates = map[messages.WorkerState]struct{ severity, text string }{
@@ -92,6 +96,8 @@ func Describe(e *messages.EventRow) Description {
 			what += " of " + e.Worker
 		}
 		d.Text += " (" + what + ") " + cmp.Or(jobStates[e.JobState], "started")
+	case messages.EventRow_MAINTENANCE_STARTED:
+		d.Text += " for " + (time.Duration(e.Number) * time.Millisecond).String()
 	case messages.EventRow_CONTENT_LOST:
 		if e.Subject == "3" {
 			d.Severity = warning.Warning

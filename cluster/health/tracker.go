@@ -51,6 +51,8 @@ type worker struct {
 	lastHeartbeat time.Time // last heartbeat, real or inferred from the logged state
 	last          time.Time // last real heartbeat; zero if none
 	row           int       // heartbeats in a row
+	maintenance   bool      // its host is in maintenance
+	expected      bool      // its last heartbeat arrived during maintenance
 }
 
 // NewTracker begins at now.
@@ -78,6 +80,14 @@ func (t *Tracker) Follow(node string, state messages.WorkerState, now time.Time)
 	}
 }
 
+// SetMaintenance says whether the host of a worker is in maintenance. Such a worker is not decommissioned, and its
+// first heartbeat makes it healthy again, so that ending the maintenance right after a reboot starts no repair.
+func (t *Tracker) SetMaintenance(node string, on bool) {
+	if w := t.workers[node]; w != nil {
+		w.maintenance = on
+	}
+}
+
 // RecordHeartbeat notes a heartbeat.
 func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	w := t.workers[node]
@@ -89,7 +99,7 @@ func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	} else {
 		w.row = 1
 	}
-	w.lastHeartbeat, w.last = now, now
+	w.lastHeartbeat, w.last, w.expected = now, now, w.maintenance
 }
 
 // Missed is how many whole intervals a worker has missed.
@@ -148,11 +158,15 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	var out []Transition
 	for node, w := range t.workers {
 		missed := t.Missed(node, now)
-		if w.state != messages.WorkerState_HEALTHY && missed == 0 && w.row >= RecoverAfter {
-			out = append(out, Transition{
-				Node: node, From: w.state, To: messages.WorkerState_HEALTHY,
-				Cause: fmt.Sprintf("%d heartbeats in a row", w.row),
-			})
+		if w.state != messages.WorkerState_HEALTHY && missed == 0 && (w.row >= RecoverAfter || w.expected) {
+			cause := fmt.Sprintf("%d heartbeats in a row", w.row)
+			if w.expected {
+				cause = "it returned during maintenance"
+			}
+			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: cause})
+			continue
+		}
+		if w.maintenance && w.state == messages.WorkerState_UNREACHABLE {
 			continue
 		}
 		for _, s := range steps {

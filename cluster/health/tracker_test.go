@@ -157,3 +157,19 @@ func TestBrake_HoldsUntilTheWorkersAreBackOrAnOperatorReleasesIt(t *testing.T) {
 	b.Release(begin.Add(3 * time.Hour))
 	assert.False(t, held(3*time.Hour, "b", "c", "d", "e"), "an operator's word stands")
 }
+
+func TestTracker_InMaintenanceAWorkerIsNotDecommissionedAndReturnsWithOneHeartbeat(t *testing.T) {
+	now := time.Unix(0, 0)
+	tracker := NewTracker(time.Second, now)
+	tracker.Follow("a", messages.WorkerState_UNREACHABLE, now)
+	tracker.SetMaintenance("a", true)
+	for range 2 * DecommissionedAt {
+		now = now.Add(time.Second)
+		assert.Empty(t, tracker.Tick(now))
+	}
+	tracker.RecordHeartbeat("a", now)
+	tracker.SetMaintenance("a", false)
+	if due := tracker.Tick(now); assert.Len(t, due, 1) {
+		assert.Equal(t, messages.WorkerState_HEALTHY, due[0].To)
+	}
+}

@@ -5,5 +5,7 @@
 // unique. Nodes that share one get a suffix from their id, such as store-1@e7d4, and the shared name then resolves to
 // none of them. A node that has left never takes a name from a member.
 //
+// Hosts have names, too (hosts.go). The master resolves those.
+//
 // It is pure, and imports cluster/model and messages. Read names.go.
 package names

@@ -16,6 +16,9 @@ var (
 	reserved = regexp.MustCompile(`^(n-[0-9a-f]{16}|[0-9a-f]{32})$`) // a node id, or a machine id
 )
 
+// maxListed limits the names in an error message.
+const maxListed = 16
+
 // Valid reports whether a node can have this name.
 func Valid(name string) bool { return syntax.MatchString(name) && !reserved.MatchString(name) }
 
@@ -72,7 +75,6 @@ func (t Table) Name(id string) string { return t.names[id] }
 // Resolve returns the id of the node that a word selects. It returns an unknown word unchanged, and an error if several
 // nodes share the name.
 func (t Table) Resolve(word string) (string, error) {
-	const maxListed = 16
 	ids := t.ids[word]
 	switch len(ids) {
 	case 0:

@@ -52,3 +52,17 @@ func TestResolve_ASharedNameSelectsNoNode(t *testing.T) {
 	assert.NoError(t, err)
 	assert.Equal(t, ids[0], got, "the suffix stays valid when the name becomes unique")
 }
+
+func TestHostsOf_GivesEachHostOneReadableName(t *testing.T) {
+	hosts := HostsOf([]string{"a", "b", "c", "d", "e", "f"}, []*messages.WorkerRow{
+		{Host: "1111aa", Hostname: "store"}, {Host: "1111aa", Hostname: "store"},
+		{Host: "2222bb", Hostname: "twin"}, {Host: "3333cc", Hostname: "twin"}, {Host: "label"},
+		{Host: "4444dd", Hostname: "store", State: messages.WorkerState_LEFT},
+	})
+	assert.Equal(t, map[string]string{"a": "store", "b": "store", "c": "twin@2222", "d": "twin@3333", "e": "label"},
+		hosts.ByNode())
+	byID, _ := hosts.Find("1111aa")
+	assert.Equal(t, []string{"a", "b"}, byID.Nodes)
+	_, err := hosts.Find("twin")
+	assert.ErrorContains(t, err, "twin@2222, twin@3333")
+}

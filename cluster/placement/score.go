@@ -26,6 +26,8 @@ type Worker struct {
 	Reached       bool // it answered the newest round of reports
 	// Draining: it is being emptied on request.
 	Draining bool
+	// Maintenance: its host may be stopped at any moment.
+	Maintenance bool
 	// Writable is the space for new content above the reserve, in bytes; Known is false while it has not reported its
 	// disk.
 	Known       bool
@@ -79,6 +81,7 @@ const (
 	AboveWatermark Refusal = "above_watermark"
 	Full           Refusal = "full"
 	TooSmall       Refusal = "too_small"
+	InMaintenance  Refusal = "maintenance"
 	SlowDisk       Refusal = "slow_disk"
 	SameHost       Refusal = "same_host"
 )
@@ -111,7 +114,9 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", w.Writable)
 	case w.Writable < bytes:
 		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", w.Writable, bytes)
-	case w.Slow != "": // last, because allowSlow may lift it
+	case w.Maintenance: // the last two, because Pick may lift them
+		return InMaintenance, "its host is in maintenance"
+	case w.Slow != "":
 		return SlowDisk, w.Slow
 	}
 	return "", ""
@@ -122,6 +127,8 @@ type Request struct {
 	Tier   model.Tier
 	Bytes  uint64 // that must fit now
 	Copies int    // wanted
+	// Least is the number of copies for which hosts in maintenance are used if there are no others.
+	Least int
 	// Stable chooses by the stable scores, which ignore load and latency.
 	Stable bool
 	// First must be the first member, whatever its score; empty: the best worker is.
@@ -138,11 +145,24 @@ func Pick(req Request, workers []Worker, by Ranking) (members []string, judged [
 	byNode, judged := evaluate(req, workers, by)
 	d := domainsOf(req.Existing, byNode)
 	if members = choose(req, nil, judged, byNode, d); len(members) < req.Copies {
-		allowSlow(judged)
+		lift(judged, SlowDisk) // a slow copy is better than none
+		members = choose(req, members, judged, byNode, d)
+	}
+	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
+		lift(judged, InMaintenance)
 		members = choose(req, members, judged, byNode, d)
 	}
 	return members, mark(judged, members, byNode, d,
 		"another rack or datacenter comes first, and among similar scores the worker with fewer open volumes")
+}
+
+// lift lets the workers with this refusal be chosen.
+func lift(judged []Evaluation, refusal Refusal) {
+	for i := range judged {
+		if judged[i].Refusal == refusal {
+			judged[i].Refusal, judged[i].Detail = "", ""
+		}
+	}
 }
 
 // Explain judges every worker for a write that goes to an open volume on members. Volumes

@@ -30,6 +30,7 @@ func WorkerOf(node string, row *messages.WorkerRow, v *messages.WorkerView, clus
 		Node: node, State: row.State, DiskType: row.DiskType, DC: row.Dc, Rack: row.Rack, Host: row.Host, IOLoad: -1,
 		Draining: row.Draining, Reached: v.GetReached(), Suspect: v.GetSuspect(), Slow: v.GetSlow(),
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
+		Maintenance: cluster.InMaintenance(node, row),
 	}
 	if !grant.Has(license.DiskPlacement) {
 		w.DiskType = ""

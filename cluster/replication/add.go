@@ -16,7 +16,7 @@ type reason struct {
 }
 
 // reasons returns why a volume needs further copies, one reason for each missing copy: first copies on workers that are
-// away or gone, then those on workers that are being drained.
+// away or gone, then those on workers that are being drained or are in maintenance.
 func (p *planner) reasons(v *volume, missing int) (out []reason) {
 	for _, m := range v.away {
 		out = append(out, reason{JobKey{Kind: messages.JobKind_REPAIR, Subject: m.Node}, p.awayCause(m.Node)})
@@ -26,6 +26,11 @@ func (p *planner) reasons(v *volume, missing int) (out []reason) {
 	}
 	for _, m := range v.leaving {
 		out = append(out, drainReason(m.Node))
+	}
+	for _, m := range v.excused {
+		if len(v.sources("")) < leastReachable {
+			out = append(out, lastCopyReason(m.Node))
+		}
 	}
 	for len(out) < missing {
 		out = append(out, adaptReason(v, "fewer"))
@@ -62,7 +67,7 @@ func drainReason(node string) reason {
 
 // missing returns how many copies on different hosts a volume lacks, not counting those that are being made.
 func (p *planner) missing(v *volume) int {
-	return v.wanted - p.spread(nodesOf(v.good, v.pending)).hosts
+	return p.wantedNow(v) - p.spread(nodesOf(v.good, v.pending)).hosts
 }
 
 // add plans at most one further copy of a volume.
@@ -116,7 +121,9 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 	req := placement.Request{Tier: v.tier, Bytes: v.row.SealedEnd, Copies: 1, Existing: holders}
 	best, judged := placement.Pick(req, all, p.in.Ranking)
 	if len(best) == 0 && allowed == nil && len(holders) < v.wanted {
-		// A missing copy comes before the writes of clients, so it may use the space that they must leave free.
+		// A missing copy comes before the writes of clients, so it may use the space that they must leave free,
+		// and a host in maintenance.
+		req.Least = 1
 		for i := range all {
 			all[i].Watermark = ""
 		}
@@ -133,6 +140,7 @@ func (p *planner) choose(v *volume, holders []string, allowed func(*Worker) bool
 	free := slices.DeleteFunc(slices.Clone(all), func(w placement.Worker) bool {
 		return !p.room(w.Node) && !slices.Contains(holders, w.Node)
 	})
+	req.Least = 0
 	next, others := placement.Pick(req, free, p.in.Ranking)
 	if len(next) == 0 || p.workers[next[0]].Slow != "" && p.workers[best[0]].Slow == "" ||
 		others[0].Terms.Disk < judged[0].Terms.Disk ||

@@ -9,7 +9,7 @@
 // surplus copy goes: one member of a volume at a time, and only if one of the remaining copies was read or written a
 // moment ago, because a disk does not report when it goes bad. Copies on unreachable workers are kept, since these may
 // come back. A damaged copy is never a source. Only healthy workers get copies, and nothing moves because a worker is
-// degraded. Mass repair waits for the storm brake.
+// degraded. Mass repair waits for the storm brake. Copies on hosts in maintenance are not replaced (maintenance.go).
 //
 // Open volumes belong to cluster/volumes and count here only as debt. Scrubs and compactions are planned elsewhere. It
 // imports cluster/compaction (which volumes are emptied or pinned), cluster/model, cluster/placement, cluster/tier and

@@ -8,19 +8,21 @@ import (
 	"tiercel/messages"
 )
 
-// DryRun returns what a rebalance, or the drain of the worker subject, would move if it began now: all moves, not only
-// those that can start immediately.
-func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, bytes uint64, blockers []string) {
+// DryRun returns what jobs of one kind would move if they began now: all moves, not only those that can start
+// immediately. subjects are the workers to drain, all on one host, or "" for a rebalance.
+func DryRun(in Input, kind messages.JobKind, subjects ...string) (moves []Move, bytes uint64, blockers []string) {
 	in.PerWorker, in.Total, in.Settling, in.Failed = 0, 0, nil, nil
-	key := JobKey{Kind: kind, Subject: subject}
-	in.Jobs = withTrialJob(in.Jobs, key)
+	tried := func(key JobKey) bool { return key.Kind == kind && slices.Contains(subjects, key.Subject) }
+	for _, subject := range subjects {
+		in.Jobs = withTrialJob(in.Jobs, JobKey{Kind: kind, Subject: subject})
+	}
 	switch kind {
 	case messages.JobKind_DRAIN:
-		in.Rows = slices.Concat(in.Rows, in.restingOn(subject))
-		in.Workers = slices.Clone(in.Workers)
+		in.Rows, in.Workers = slices.Clone(in.Rows), slices.Clone(in.Workers)
 		for i := range in.Workers {
-			if in.Workers[i].Node == subject {
-				in.Workers[i].Draining = true
+			if w := &in.Workers[i]; slices.Contains(subjects, w.Node) {
+				w.Draining = true
+				in.Rows = append(in.Rows, in.restingOn(w.Node)...)
 			}
 		}
 	case messages.JobKind_REBALANCE:
@@ -29,25 +31,27 @@ func DryRun(in Input, kind messages.JobKind, subject string) (moves []Move, byte
 	}
 	out := plan(in, maxDryMoves)
 	for _, s := range out.Steps {
-		if s.Kind != AddReplica || s.Job != key {
+		if s.Kind != AddReplica || !tried(s.Job) {
 			continue
 		}
 		from := s.From
 		if kind == messages.JobKind_DRAIN {
-			from = subject
+			from = s.Job.Subject
 		}
 		moves = append(moves, Move{
-			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: key, Why: s.Why,
+			Volume: s.Volume, Tier: s.Tier, Bytes: s.Bytes, From: from, To: s.Node, Job: s.Job, Why: s.Why,
 		})
 		bytes += s.Bytes
 	}
 	for _, v := range out.Jobs {
-		if v.Key == key {
-			blockers = v.Blockers
+		for _, why := range v.Blockers {
+			if tried(v.Key) && !slices.Contains(blockers, why) {
+				blockers = append(blockers, why)
+			}
 		}
 	}
-	if kind == messages.JobKind_DRAIN {
-		for _, m := range openMoves(&in, key) {
+	for _, subject := range subjects { // a rebalance has no worker, and so no open volumes
+		for _, m := range openMoves(&in, JobKey{Kind: kind, Subject: subject}) {
 			moves = append(moves, m)
 			bytes += m.Bytes
 		}

@@ -78,6 +78,7 @@ func (p *planner) strandedOnDraining() {
 // replaces and seals them, and then their copies are adapted. Without this the job would end too early, and a second
 // one would follow for the same change.
 func (p *planner) openToAdapt() {
+	hosts := p.hostsInService()
 	for _, row := range p.in.Rows {
 		if row.State != messages.VolumeState_OPEN || row.CommittedEnd == 0 {
 			continue
@@ -87,7 +88,7 @@ func (p *planner) openToAdapt() {
 		switch have := p.spread(nodesOf(row.Members)).hosts; {
 		case have > v.target:
 			r = adaptReason(v, "more")
-		case have >= v.wanted:
+		case have >= min(v.wanted, hosts):
 			continue
 		}
 		p.noteWork(r.key, r.cause, row.Id, 0)

@@ -14,13 +14,15 @@ func (p *planner) remove(v *volume) {
 	for _, m := range v.gone {
 		if r := p.goneReason(m.Node); v.hasSource() {
 			p.noteWork(r.key, r.cause, v.row.Id, 0)
+			p.awaitExcused(v, r.key)
 		}
 	}
 	for _, m := range v.leaving {
 		r := drainReason(m.Node)
 		p.noteWork(r.key, r.cause, v.row.Id, 0)
+		p.awaitExcused(v, r.key)
 	}
-	for _, m := range v.away {
+	for _, m := range slices.Concat(v.away, v.excused) {
 		if w := p.workers[m.Node]; w != nil && w.Draining {
 			r := drainReason(m.Node)
 			p.noteWork(r.key, r.cause, v.row.Id, 0)

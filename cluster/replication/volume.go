@@ -22,6 +22,7 @@ type volume struct {
 	leaving                []*messages.VolumeMember // on a present worker that is being drained
 	pending                []*messages.VolumeMember // not verified, on a present worker that stays
 	away                   []*messages.VolumeMember // on a worker that may come back
+	excused                []*messages.VolumeMember // on a worker that is down for maintenance
 	gone                   []*messages.VolumeMember // on a worker that is decommissioned or has left
 	added                  string                   // node of the copy that this plan adds
 	// node of the copy that this plan gives up, now or when another copy was read
@@ -50,6 +51,8 @@ func (p *planner) classify(row *messages.VolumeRow) *volume {
 			v.away = append(v.away, m)
 		case w.State == messages.WorkerState_DECOMMISSIONED || w.State == messages.WorkerState_LEFT:
 			v.gone = append(v.gone, m)
+		case !present(w.State) && isExcused(w, m):
+			v.excused = append(v.excused, m)
 		case !present(w.State):
 			v.away = append(v.away, m)
 		case w.Draining:

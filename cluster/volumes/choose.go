@@ -110,6 +110,6 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 		workers = append(workers, w)
 	}
 	return placement.Pick(placement.Request{
-		Tier: t, Copies: p.wanted(t), First: lead, Stable: lasting,
+		Tier: t, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
 	}, workers, p.in.Ranking)
 }

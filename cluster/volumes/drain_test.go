@@ -33,6 +33,7 @@ func singleton(id uint64, node string) (*messages.VolumeRow, *messages.VolumeRep
 func TestPlan_AVolumeLeavesAWorkerThatIsDrainedOrNearlyFullOnceAnotherTakesItsWrites(t *testing.T) {
 	for cause, change := range map[string]func(*volumes.Worker){
 		"drained":     func(w *volumes.Worker) { w.Draining = true },
+		"maintenance": func(w *volumes.Worker) { w.Maintenance = true },
 		"nearly full": func(w *volumes.Worker) { w.Low = true },
 	} {
 		old, oldReport := singleton(7, "n-1")

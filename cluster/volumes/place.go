@@ -15,6 +15,7 @@ const clearlyHigher = 0.10
 
 // Reasons to seal a volume and open its replacement elsewhere.
 const (
+	CauseMaintenance     = "one of its hosts is in maintenance"
 	CauseMoreCopies      = "a new volume can have more copies"
 	CauseFewerCopies     = "it has more copies than its tier asks for"
 	CauseMoreDatacenters = "the copies of a new volume can be in more datacenters"
@@ -28,6 +29,8 @@ const (
 // place rates the set of workers that holds a volume.
 type place struct {
 	copies, dcs, racks int
+	// maintenance is how many of the workers are on hosts in maintenance.
+	maintenance int
 	// slow is how many of the workers have a slow disk; the primary counts twice.
 	slow int
 	// cut is how many followers the primary cannot reach.
@@ -41,6 +44,8 @@ type place struct {
 // wanted is the number of copies that the tier requires.
 func whyMove(old, best place, wanted int) string {
 	switch {
+	case best.maintenance < old.maintenance:
+		return CauseMaintenance
 	case best.copies > old.copies:
 		return CauseMoreCopies
 	case old.copies > wanted && best.copies == wanted:
@@ -91,6 +96,9 @@ func (p *planner) placeOf(t model.Tier, members []string) (at place) {
 		workers = append(workers, &w.Worker)
 		if slices.Contains(w.CutFrom, members[0]) {
 			at.cut++
+		}
+		if w.Maintenance {
+			at.maintenance++
 		}
 		if w.Slow != "" {
 			at.slow++

@@ -127,7 +127,7 @@ func byHost(
 	return best, crowded, doubled
 }
 
-// fit returns the healthy workers that do not vote: learners first, then by rank.
+// fit returns the healthy workers that do not vote: learners first, then by rank, and hosts in maintenance last.
 func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 	var out []election.Candidate
 	for _, w := range in.Workers {
@@ -137,14 +137,17 @@ func fit(in Input, byID map[uint64]election.Candidate) []election.Candidate {
 			out = append(out, w)
 		}
 	}
-	learns := func(c election.Candidate) int {
-		if slices.Contains(in.Learners, c.RaftID) {
+	group := func(c election.Candidate) int {
+		switch {
+		case c.Maintenance:
+			return 2
+		case slices.Contains(in.Learners, c.RaftID):
 			return 0
 		}
 		return 1
 	}
 	slices.SortFunc(out, func(a, b election.Candidate) int {
-		return cmp.Or(cmp.Compare(learns(a), learns(b)), election.Compare(a, b), cmp.Compare(a.Node, b.Node))
+		return cmp.Or(cmp.Compare(group(a), group(b)), election.Compare(a, b), cmp.Compare(a.Node, b.Node))
 	})
 	return out
 }

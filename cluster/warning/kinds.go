@@ -7,6 +7,7 @@ var (
 	WritesBlocked       = declare("writes_blocked", Critical, "tiercel workers")
 	WorkersSilent       = declare("workers_silent", Warning, "tiercel workers")
 	WorkersUnreported   = declare("workers_unreported", Info, "tiercel workers")
+	Maintenance         = declare("maintenance", Info, "tiercel maintenance end HOST")
 	StormBrake          = declare("storm_brake", Critical, "tiercel workers release-brake")
 	TooFewHosts         = declare("too_few_hosts", Warning, "tiercel tier show")
 	NoFailover          = declare("no_failover", Warning, "tiercel server --join ADDRESS")

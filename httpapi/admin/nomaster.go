@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/names"
 	"tiercel/cluster/warning"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/parse"
@@ -81,11 +82,13 @@ func workers(c *request.Call, id string) (*messages.ListWorkersReply, error) {
 		return nil, err
 	}
 	last := &messages.ListWorkersReply{Unchecked: true}
+	hosts := names.HostsOf(status.WorkerNodes, status.Workers).ByNode()
 	for i, node := range status.WorkerNodes {
 		if i >= len(status.Workers) || id != "" && node != id {
 			continue
 		}
 		info := &messages.WorkerInfo{Node: node, Row: status.Workers[i], Role: roleUnknown, CandidateRank: -1}
+		info.HostName, info.Maintenance = hosts[node], status.Cluster.MaintenanceOf(info.Row.HostID(node))
 		if counts := status.VolumeTotals.GetByWorker(); i < len(counts) {
 			info.VolumeCount = counts[i]
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 
@@ -25,7 +26,8 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 	a := api.Worker{
 		WorkerID: w.Node, Address: row.GetAddress(), State: messages.StateName(row.GetState()),
 		MissedHeartbeats: int(w.Missed), DiskType: row.GetDiskType(),
-		DC: row.GetDc(), Rack: row.GetRack(), Host: row.GetHost(), Volumes: int(w.VolumeCount), Role: w.Role,
+		DC: row.GetDc(), Rack: row.GetRack(), Volumes: int(w.VolumeCount), Role: w.Role,
+		Host:     cmp.Or(w.HostName, row.GetHostname(), row.GetHost()),
 		Draining: w.Draining || row.GetDraining(), Version: row.GetVersion(),
 		WorkerReport: newWorkerReport(w.Capacity),
 	}
@@ -33,6 +35,7 @@ func newWorker(w *messages.WorkerInfo, whole bool) api.Worker {
 		a.HTTPAddress = &url
 	}
 	a.SilentSince = render.OptionalTimestamp(silentSince(w))
+	a.MaintenanceUntil = render.OptionalTimestamp(w.Maintenance.GetUntilUnixMs())
 	a.LastHeartbeatAt = render.OptionalTimestamp(w.LastHeartbeatUnixMs)
 	if c := w.Capacity; c != nil {
 		if c.IoLoadKnown {

@@ -23,7 +23,9 @@ type Worker struct {
 	DiskError        *string    `json:"disk_error"` // why the disk takes nothing new; null: it does
 	DC               string     `json:"dc"`
 	Rack             string     `json:"rack"`
-	Host             string     `json:"host"`
+	Host             string     `json:"host"` // readable, and unique in the cluster
+	// MaintenanceUntil is absent unless its host is in maintenance.
+	MaintenanceUntil *Timestamp `json:"maintenance_until,omitempty"`
 	WorkerReport
 	IOLoad        *float64 `json:"io_load"`    // 0 to 1
 	LatencyMs     *float64 `json:"latency_ms"` // to the master

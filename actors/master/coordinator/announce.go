@@ -65,21 +65,25 @@ func (c *Coordinator) announcement(ctx *runtime.Context, after uint64, limit int
 const silentFor = 5 * time.Second
 
 // silent returns how many workers have not reported their disk for silentFor, and the names of the first ones. It shows
-// a worker that is gone before its missed heartbeats change its state.
+// a worker that is gone before its missed heartbeats change its state. Workers in maintenance come last.
 func (c *Coordinator) silent(now time.Time) (named []string, count uint32) {
 	if now.Sub(c.since) < silentFor {
 		return nil, 0
 	}
+	var planned []string
 	for i, node := range c.Nodes {
 		if c.Rows[i].State == messages.WorkerState_LEFT ||
 			c.Space[node] != nil && now.Sub(c.Space[node].At) < silentFor {
 			continue
 		}
-		if count++; len(named) < workers.MaxNamed {
+		if c.Cluster.InMaintenance(node, c.Rows[i]) {
+			planned = append(planned, node)
+		} else {
 			named = append(named, node)
 		}
 	}
-	return named, count
+	named = append(named, planned...)
+	return named[:min(len(named), workers.MaxNamed)], uint32(len(named))
 }
 
 // unreported returns a warning about the healthy workers from which a new master has no report yet. It covers the time

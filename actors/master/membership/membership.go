@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/election"
 	"tiercel/cluster/health"
 	"tiercel/cluster/license/signed"
+	"tiercel/cluster/maintenance"
 	"tiercel/cluster/roster"
 	"tiercel/cluster/voters"
 	"tiercel/messages"
@@ -35,6 +36,7 @@ type Membership struct {
 	cfg      Config
 	tracker  *health.Tracker
 	brake    health.Brake
+	periods  maintenance.Timer
 	beats    map[string]*messages.Heartbeat // newest of each node
 	lastSeen map[string]time.Time
 
@@ -189,6 +191,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	ms.Expire(now)
 	for i, node := range ms.nodes {
 		ms.tracker.Follow(node, ms.rows[i].State, now)
+		ms.tracker.SetMaintenance(node, ms.cluster.InMaintenance(node, ms.rows[i]))
 		if seenAt, ok := ms.lastSeen[node]; ok && ms.tracker.LastHeartbeat(node).IsZero() {
 			ms.tracker.RecordHeartbeat(node, seenAt) // its heartbeat came before its row
 		}
@@ -196,6 +199,7 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	ms.rank()
 	if ms.started() {
 		ms.updateWorkerStates(ctx, now)
+		ms.expireMaintenance(ctx, now)
 		ms.updateBrake(ctx, now)
 		ms.adjustVoters(ctx)
 		ms.maybeHandOver(ctx, now)
@@ -263,6 +267,9 @@ func (ms *Membership) updateBrake(ctx *runtime.Context, now time.Time) {
 			}
 			fallthrough
 		default:
+			if ms.cluster.InMaintenance(node, ms.rows[i]) {
+				break // a planned absence is no sign of a storm
+			}
 			missing = append(missing, node)
 			if t := ms.rows[i].Transitions; len(t) > 0 {
 				ms.brake.Seed(node, time.UnixMilli(t[len(t)-1].AtUnixMs), now)
@@ -327,6 +334,7 @@ func (ms *Membership) asCandidates() []election.Candidate {
 			Node: node, Host: row.Host, RaftID: row.RaftId, State: row.State, Licensed: true,
 			Voter: slices.Contains(ms.conf.Voters, row.RaftId), DiskType: row.DiskType,
 			SlowDisk: slices.Contains(ms.slow, node), Free: capacity.GetFreeBytes(), Total: capacity.GetTotalBytes(),
+			Maintenance: ms.cluster.InMaintenance(node, row),
 		})
 	}
 	return out

@@ -103,6 +103,9 @@ func (ms *Membership) checkPromotion(ctx *runtime.Context, node string) error {
 			return model.Errorf(model.CodeConflict, op, "%s cannot be master: %s", node, cand.Refusal)
 		}
 	}
+	if ms.cluster.InMaintenance(node, row) {
+		return model.Errorf(model.CodeConflict, op, "%s cannot be master: its host is in maintenance", node)
+	}
 	if err := ms.denyPromotion(row); err != nil {
 		return err
 	}
@@ -152,11 +155,12 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 		return
 	}
 	var self, best *election.Candidate
+	successor := ms.successor(string(ctx.Runtime().Node()))
 	for _, cand := range ms.workers {
 		if cand.Node == string(ctx.Runtime().Node()) {
 			self = &cand
 		}
-		if cand.Node == ms.candidates[0].Node {
+		if cand.Node == successor {
 			best = &cand
 		}
 	}
@@ -167,7 +171,7 @@ func (ms *Membership) maybeHandOver(ctx *runtime.Context, now time.Time) {
 	ms.better++
 	window := time.Duration(ms.cfg.HandOverAfter) * ms.cfg.HeartbeatInterval
 	// Every write waits for the master's disk, so hand over immediately. A disk is marked slow only after some time.
-	urgent := self.SlowDisk && !best.SlowDisk
+	urgent := self.SlowDisk && !best.SlowDisk || self.Maintenance && !best.Maintenance
 	if !urgent && (time.Duration(ms.better)*ms.checkInterval() < window || now.Before(ms.restUntil)) ||
 		ms.cluster.GetTerm() != ms.cfg.Term {
 		return

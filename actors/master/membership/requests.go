@@ -6,6 +6,7 @@ import (
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/names"
 	"tiercel/messages"
 )
 
@@ -38,11 +39,13 @@ func (ms *Membership) answerLists(ctx *runtime.Context) {
 			ranks[cand.Node] = int32(cand.Rank)
 		}
 	}
+	hosts := names.HostsOf(ms.nodes, ms.rows).ByNode()
 	for _, w := range asked {
 		r := &messages.ListWorkersReply{Header: messages.ReplyHeader(w.m.Header)}
 		for i, node := range ms.nodes {
 			if w.m.Node == "" || w.m.Node == node {
 				info := ms.info(ctx, i, w.m.Node != "")
+				info.HostName, info.Maintenance = hosts[node], ms.cluster.MaintenanceOf(info.Row.HostID(node))
 				if rank, ok := ranks[node]; ok {
 					info.CandidateRank = rank
 				}

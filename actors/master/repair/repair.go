@@ -46,7 +46,9 @@ type Repair struct {
 	sweepTurn        sweepTurn
 	scans            map[uint64]*scan  // by volume
 	operatorRequests []operatorRequest // of operators, that wait for the catalog
-	inDebt           [3]time.Time      // since when each tier has lacked copies
+	awaitLog         []operatorRequest // that wait for the state of the log first
+	log              *messages.DescribeLogReply
+	inDebt           [3]time.Time // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
 	unread           map[uint64][]unreadFile // by volume
 	idleUntil        time.Time               // earliest next plan while the cluster is idle
@@ -136,6 +138,7 @@ func (r *Repair) Receive(ctx *runtime.Context, msg any) {
 func (r *Repair) onDue(ctx *runtime.Context) {
 	ctx.After(r.cfg.ReconcileTick, due{})
 	r.expire(ctx)
+	r.readLog(ctx) // again, in case the log has restarted
 	r.readCatalog(ctx)
 }
 

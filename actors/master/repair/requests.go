@@ -37,6 +37,14 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 		later(r, ctx, m, r.onStartScrub)
 	case *messages.DrainWorker:
 		later(r, ctx, m, r.onDrain)
+	case *messages.DrainHost:
+		later(r, ctx, m, r.onDrainHost)
+	case *messages.ChangeMaintenance:
+		afterLog(r, ctx, m, r.onChangeMaintenance)
+	case *messages.ListMaintenance:
+		afterLog(r, ctx, m, r.onListMaintenance)
+	case *messages.DescribeLogReply:
+		r.onLog(ctx, m)
 	case *messages.ListJobs:
 		later(r, ctx, m, r.onListJobs)
 	case *messages.ChangeJob:
@@ -92,7 +100,7 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 		return
 	}
 	if m.DryRun {
-		r.draft(ctx, to, m.Header, messages.JobKind_REBALANCE, "", m.BytesPerSecond)
+		r.draft(ctx, to, m.Header, messages.JobKind_REBALANCE, m.BytesPerSecond, "")
 		return
 	}
 	job := &messages.CreateJob{Kind: messages.JobKind_REBALANCE, BytesPerSecond: m.BytesPerSecond}
@@ -101,13 +109,13 @@ func (r *Repair) onStartRebalance(ctx *runtime.Context, to *actor.PID, m *messag
 
 // draft answers a dry run: what a job would do, and how long that takes at its limit.
 func (r *Repair) draft(
-	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, subject string,
-	bytesPerSecond uint64,
+	ctx *runtime.Context, to *actor.PID, h *messages.Header, kind messages.JobKind, bytesPerSecond uint64,
+	subjects ...string,
 ) {
-	moves, bytes, blockers := replication.DryRun(r.input(ctx), kind, subject)
+	moves, bytes, blockers := replication.DryRun(r.input(ctx), kind, subjects...)
 	reply := &messages.StartJobReply{
 		Header: messages.ReplyHeader(h), PlanBytes: bytes, PlanItems: uint64(len(moves)),
-		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(subject),
+		Blockers: firstOf(blockers, 16), Warnings: r.lacksWithout(subjects...),
 	}
 	for _, mv := range firstOf(moves, maxPlanShown) {
 		reply.Plan = append(reply.Plan, &messages.PlannedMove{
@@ -124,12 +132,14 @@ func (r *Repair) draft(
 	ctx.SendBulk(to, reply)
 }
 
-// lacksWithout returns the additional shortages that draining a worker would cause.
-func (r *Repair) lacksWithout(node string) []string {
+// lacksWithout returns the additional shortages that draining workers would cause.
+func (r *Repair) lacksWithout(nodes ...string) []string {
 	workers := slices.Clone(r.status.Workers)
-	if i := slices.Index(r.status.WorkerNodes, node); i >= 0 {
-		workers[i] = proto.CloneOf(workers[i])
-		workers[i].Draining = true
+	for i, node := range r.status.WorkerNodes {
+		if slices.Contains(nodes, node) {
+			workers[i] = proto.CloneOf(workers[i])
+			workers[i].Draining = true
+		}
 	}
 	return shortage.New(r.lacks(), warning.Texts(shortage.Of(r.cluster(), r.status.WorkerNodes, workers)))
 }
@@ -145,15 +155,14 @@ func (r *Repair) onDrain(ctx *runtime.Context, to *actor.PID, m *messages.DrainW
 		r.replyJob(ctx, to, m.Header, 0, nil,
 			model.Errorf(model.CodeNotFound, "drain", "there is no worker %s", m.Node))
 	case m.DryRun:
-		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, m.Node, 0)
+		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, 0, m.Node)
 	case m.Cancel && !r.status.Workers[i].Draining:
 		ctx.Send(to, &messages.StartJobReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(
 			model.Errorf(model.CodeConflict, "drain", "%s is not being drained", m.Node))})
 	case m.Cancel:
 		id := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: m.Node})
-		r.change(ctx, "start a job", &messages.Command{Kind: &messages.Command_SetDraining{
-			SetDraining: &messages.SetDraining{Node: m.Node, Cause: "cancelled by an operator"},
-		}}, func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })
+		r.change(ctx, "start a job", cancelDrain(m.Node),
+			func(ctx *runtime.Context, _ uint64, err error) { r.replyJob(ctx, to, m.Header, id, nil, err) })
 	default:
 		job := &messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: m.Node}
 		r.logJob(ctx, to, m.Header, job, r.lacksWithout(m.Node))
@@ -168,9 +177,19 @@ func (r *Repair) onStartScrub(ctx *runtime.Context, to *actor.PID, m *messages.S
 func (r *Repair) logJob(
 	ctx *runtime.Context, to *actor.PID, h *messages.Header, job *messages.CreateJob, warnings []string,
 ) {
-	job.Cause = "asked for by an operator"
-	r.change(ctx, "start a job", &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}},
+	r.change(ctx, "start a job", operatorJob(job),
 		func(ctx *runtime.Context, id uint64, err error) { r.replyJob(ctx, to, h, id, warnings, err) })
+}
+
+func operatorJob(job *messages.CreateJob) *messages.Command {
+	job.Cause = "asked for by an operator"
+	return &messages.Command{Kind: &messages.Command_CreateJob{CreateJob: job}}
+}
+
+func cancelDrain(node string) *messages.Command {
+	return &messages.Command{Kind: &messages.Command_SetDraining{
+		SetDraining: &messages.SetDraining{Node: node, Cause: "cancelled by an operator"},
+	}}
 }
 
 // replyJob answers with a job, or with err if that is not nil.

@@ -80,6 +80,21 @@ test("files on a killed worker are marked and offer no download, and its disk ty
   await eventually(async () => (await get("/cluster/status")).workers.healthy === 4);
 });
 
+test("a host enters maintenance, becomes safe to stop, and returns to service", async () => {
+  const { id, name } = await nodeWith(/voter/);
+  const dryRun = '{"duration_seconds":1,"dry_run":true}';
+  await eventually(
+    async () => !JSON.parse(await api("POST", `/cluster/hosts/${name}/maintenance`, dryRun)).blockers.length,
+  );
+  await open("workers");
+  await act("Maintenance", "Start maintenance", {}, page.locator("tr.group").filter({ hasText: name }));
+  await see("Safe to stop", card("Hosts in maintenance"));
+  await see("Maintenance", row(id));
+  await check("workers-maintenance");
+  await act("End", "End maintenance", {}, card("Hosts in maintenance"));
+  await gone(card("Hosts in maintenance"));
+});
+
 test("a worker is promoted, and the timeline has the election and the failure", async () => {
   const next = await nodeWith(/voter/);
   await open("workers");

@@ -49,6 +49,23 @@ func workerNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.
 	return out, 0
 }
 
+func hostNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
+	list, _ := c.Conn.Workers(ctx)
+	for _, w := range list.Workers {
+		if w.Host != "" && w.State != messages.StateName(messages.WorkerState_LEFT) {
+			out = append(out, cobra.CompletionWithDesc(w.Host, "host"))
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out), 0
+}
+
+func workerAndHostNames(ctx context.Context, c *Call, word string) ([]string, cobra.ShellCompDirective) {
+	workers, _ := workerNames(ctx, c, word)
+	hosts, _ := hostNames(ctx, c, word)
+	return append(workers, hosts...), 0
+}
+
 func tenantNames(ctx context.Context, c *Call, _ string) (out []string, _ cobra.ShellCompDirective) {
 	page, _ := c.Conn.Quotas(ctx, "", "")
 	for _, q := range page.Quotas {

@@ -65,6 +65,10 @@ func completeArguments(c *Command) cobra.CompletionFunc {
 	switch first, more, _ := strings.Cut(strings.Trim(names, " []…"), " "); first {
 	case "WORKER":
 		return first1(completer(workerNames))
+	case "HOST":
+		return first1(completer(hostNames))
+	case "WORKER|HOST":
+		return first1(completer(workerAndHostNames))
 	case "TENANT":
 		return first1(completer(tenantNames))
 	case "LINK":

@@ -72,6 +72,14 @@ var prepare = map[string]func(*contract) []string{
 	"listBackups":  (*contract).backup, "releaseBackup": (*contract).backup,
 	"showWorker": (*contract).worker, "startDrain": (*contract).worker, "promote": (*contract).worker,
 	"removeWorker": (*contract).leaves,
+	"endMaintenance": func(w *contract) []string {
+		w.must("POST", "/cluster/hosts/host-2/maintenance", `{"duration_seconds":60,"force":true}`)
+		return nil
+	},
+	"startHostDrain": func(w *contract) []string {
+		w.t.Cleanup(func() { w.must("DELETE", "/cluster/hosts/host-2/drain", "") })
+		return nil
+	},
 	"cancelDrain": func(w *contract) []string {
 		pair := w.worker()
 		w.must("POST", "/cluster/workers/"+pair[1]+"/drain", "")

@@ -234,6 +234,9 @@ func (s *serving) options() actors.Options {
 		Http: s.httpURL(s.node.Address()), Version: version.String(), Incarnation: s.data.Dir.Identity().Incarnation,
 		Name: cmp.Or(s.cfg.Name, s.cfg.Host, hostname()),
 	}
+	if s.cfg.Host == "" {
+		opt.Worker.Hostname = hostname()
+	}
 	return opt
 }
 

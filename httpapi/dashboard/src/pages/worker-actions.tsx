@@ -41,7 +41,9 @@ export function WorkerActions({ worker }: { worker: Worker }) {
   if (state === "left") return null;
   return (
     <>
-      {state === "healthy" && role !== "master" && !draining && <Action run={() => promote(worker)}>Promote</Action>}
+      {state === "healthy" && role !== "master" && !draining && !worker.maintenance_until && (
+        <Action run={() => promote(worker)}>Promote</Action>
+      )}
       {(state !== "healthy" || draining) && (
         <Action kind="danger" run={() => remove(worker)}>
           Remove

@@ -15,6 +15,7 @@ export function WorkerState({ worker }: { worker: Schema<"Worker"> }) {
   return (
     <span class="actions">
       <Badge state={healthOf(worker)} />
+      {worker.maintenance_until && <Badge state="maintenance" />}
       {worker.draining && <Badge state="draining" />}
       {worker.disk_error && <Badge state="disk_error" />}
     </span>

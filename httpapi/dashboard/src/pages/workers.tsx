@@ -5,16 +5,27 @@ import type { Schema } from "../api/types";
 import { count, diskName, millis, percent, plural, words } from "../format";
 import { href, param } from "../route";
 import { Badge, Card, DiskUsage, Field, Loaded, Noted, Page, Table, toneOf, workerName } from "../ui";
+import { HostHeader, Maintenance } from "./hosts";
 import { WorkerActions } from "./worker-actions";
 import { healthOf, WorkerPage, WorkerState } from "./worker";
 
 type Worker = Schema<"Worker">;
 
 const { compare } = new Intl.Collator("en", { numeric: true });
-const byPlace = (a: Worker, b: Worker) => compare(a.dc, b.dc) || compare(a.rack, b.rack) || compare(a.host, b.host);
-const rackOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ") || "No datacenter or rack set";
+const byPlace = (a: Worker, b: Worker) =>
+  compare(a.dc, b.dc) || compare(a.rack, b.rack) || compare(a.host, b.host) || compare(workerName(a), workerName(b));
+const placeOf = (w: Worker) => [w.dc, w.rack].filter(Boolean).join(" / ");
+const rackOf = (w: Worker) => placeOf(w) || "No datacenter or rack set";
 const stateOf = (w: Worker) =>
-  healthOf(w) !== "healthy" ? healthOf(w) : w.disk_error ? "disk_error" : w.draining ? "draining" : "healthy";
+  w.maintenance_until
+    ? "maintenance"
+    : healthOf(w) !== "healthy"
+      ? healthOf(w)
+      : w.disk_error
+        ? "disk_error"
+        : w.draining
+          ? "draining"
+          : "healthy";
 
 export const Workers = () => (param("id") ? <WorkerPage id={param("id")} /> : <AllWorkers />);
 
@@ -30,9 +41,12 @@ function AllWorkers() {
       <Loaded of={useGet("/cluster/workers")}>
         {(list) => {
           const workers = list.workers.toSorted(byPlace);
+          const members = workers.filter((w) => w.state !== "left");
+          const byHost = Map.groupBy(members, (w) => w.host);
           return (
             <>
-              <Racks workers={workers.filter((w) => w.state !== "left")} />
+              <Racks workers={members} />
+              {members.some((w) => w.maintenance_until) && <Maintenance />}
               <Card
                 title="All workers"
                 actions={<Field name="filter" label="Filter" placeholder="Host, rack, state…" changed={setFilter} />}
@@ -42,7 +56,10 @@ function AllWorkers() {
                   empty="No worker matches."
                   rows={workers.filter(matches)}
                   rowKey={(w) => w.worker_id}
-                  group={rackOf}
+                  group={(w) => `${rackOf(w)} / ${w.host}`}
+                  groupHeader={(w) => (
+                    <HostHeader host={w.host} place={placeOf(w)} workers={byHost.get(w.host) ?? []} />
+                  )}
                   columns={[
                     [
                       "Worker",

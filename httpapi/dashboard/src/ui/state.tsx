@@ -5,8 +5,8 @@ import { bytes, count, messageOf, time, words } from "../format";
 import { Empty, type Content } from "./layout";
 
 const states = {
-  good: ["healthy", "done", "active", "in_sync", "chosen", "current", "enabled", "complete", "stored"],
-  info: ["info", "running", "master", "syncing", "copying", "comparing", "switching", "draining"],
+  good: ["healthy", "done", "active", "in_sync", "chosen", "current", "enabled", "complete", "stored", "safe_to_stop"],
+  info: ["info", "running", "master", "syncing", "copying", "comparing", "switching", "draining", "maintenance"],
   warning: [
     "warning",
     "degraded",
@@ -18,6 +18,7 @@ const states = {
     "blocked",
     "suspended",
     "incomplete",
+    "preparing",
   ],
   critical: [
     "critical",
@@ -33,6 +34,7 @@ const states = {
     "over_quota",
     "failed",
     "disk_error",
+    "unsafe",
   ],
 };
 

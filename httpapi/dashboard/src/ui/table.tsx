@@ -16,10 +16,12 @@ interface Props<T> {
   rowKey?: (row: T) => string | number;
   /** Rows of one group are adjacent, and get a common title. */
   group?: (row: T) => string;
+  /** Replaces the title of a group. It gets the first row of the group on this page. */
+  groupHeader?: (row: T) => Content;
 }
 
 /** Shows one page of the rows at a time. */
-export function Table<T>({ label, rows, columns, empty = "None.", rowKey, group }: Props<T>) {
+export function Table<T>({ label, rows, columns, empty = "None.", rowKey, group, groupHeader }: Props<T>) {
   const [wanted, setPage] = useState(0);
   if (!rows.length) return <Empty>{empty}</Empty>;
   const last = Math.ceil(rows.length / pageSize) - 1;
@@ -45,7 +47,7 @@ export function Table<T>({ label, rows, columns, empty = "None.", rowKey, group 
             {shown.flatMap((row, i) => [
               titles[i] !== titles[i - 1] && (
                 <tr key={titles[i]} class="group">
-                  <td colSpan={used.length}>{titles[i]}</td>
+                  <td colSpan={used.length}>{groupHeader?.(row) ?? titles[i]}</td>
                 </tr>
               ),
               <tr key={rowKey?.(row) ?? i}>

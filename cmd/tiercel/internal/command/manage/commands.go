@@ -6,6 +6,6 @@ import "tiercel/cmd/tiercel/internal/cli"
 func Commands() []*cli.Command {
 	return []*cli.Command{
 		rebalanceCommand(), drainCommand(), scrubCommand(), configCommand(), tierCommand(), quotaCommand(),
-		linkCommand(), licenseCommand(),
+		maintenanceCommand(), linkCommand(), licenseCommand(),
 	}
 }

@@ -41,16 +41,18 @@ learner or none), its disk, and how far its copies are behind. The first column 
 worker names that other commands take. After five seconds of silence, the state also shows
 for how long there was no heartbeat. After 3, 5 and 10 missed heartbeats a worker is
 degraded, unreachable and decommissioned. Its copies are rebuilt elsewhere, and it may
-rejoin at any time. "unplanned" marks a worker that went down without a drain; a planned
-removal shows as draining, then left. While there is no master each node is asked whether it
-answers. Removed workers are shown only with --all or --output json.`,
+rejoin at any time. "unplanned" marks a worker that went down without a drain or
+maintenance. While there is no master each node is asked whether it answers.
+Removed workers are shown only with --all or --output json.`,
 		Example: "  tiercel workers\n  tiercel workers show store-2\n" +
 			"  tiercel workers --output json | jq '.workers[].state'",
 	}, func(c *cli.Call) error {
 		list, err := c.Conn.Workers(c.KeepRaw())
 		return c.ShowRaw(err, func() {
 			shown := workersOf(list.Workers)
-			slices.SortStableFunc(shown, func(a, b worker) int { return cmp.Compare(a.Name, b.Name) })
+			slices.SortStableFunc(shown, func(a, b worker) int {
+				return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))
+			})
 			if !all {
 				shown = slices.DeleteFunc(shown, func(w worker) bool { return w.State == "left" })
 			}
@@ -80,6 +82,9 @@ func printWorkers(out io.Writer, workers []worker) {
 		if w.Draining {
 			state += ", draining"
 		}
+		if w.MaintenanceUntil != nil {
+			state += ", in maintenance"
+		}
 		if w.DiskError != nil {
 			state += ", disk failing"
 		}
@@ -106,7 +111,7 @@ func (w *worker) condition(now time.Time) string {
 		return state + ", recovering"
 	case w.State == "healthy" && w.TotalBytes == nil && w.SilentSince == nil:
 		return "healthy, has not reported yet"
-	case w.down() && !w.Draining:
+	case w.down() && !w.Draining && w.MaintenanceUntil == nil:
 		state += " (unplanned)"
 	}
 	if since := w.SilentSince.Time(); !since.IsZero() {
@@ -137,7 +142,7 @@ func problemOfWorkers(workers []worker, unchecked bool) problem {
 		switch {
 		case w.alive != nil && !*w.alive:
 			down = append(down, w.place())
-		case w.alive == nil && (w.down() || w.SilentSince != nil) && !w.recovering():
+		case w.alive == nil && (w.down() || w.SilentSince != nil) && !w.recovering() && w.MaintenanceUntil == nil:
 			place := w.place()
 			if since := w.SilentSince.Time(); !since.IsZero() {
 				place += ", since " + since.UTC().Format(time.RFC3339)

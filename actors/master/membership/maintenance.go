@@ -1,0 +1,43 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"tiercel/actors/master/propose"
+	"tiercel/actors/runtime"
+	"tiercel/cluster/maintenance"
+	"tiercel/messages"
+)
+
+// expireMaintenance logs the end of each maintenance whose time is up, or whose host has no workers any more.
+func (ms *Membership) expireMaintenance(ctx *runtime.Context, now time.Time) {
+	expired := ms.periods.Expired(ms.cluster.GetMaintenance(), now, ctx.WallClock())
+	for _, m := range append(expired, maintenance.Orphaned(ms.cluster, ms.nodes, ms.rows)...) {
+		key := "maintenance " + m.Host
+		if ms.underDecision(key, now) {
+			continue
+		}
+		ms.deciding[key] = now
+		ms.Propose(ctx, &messages.Command{Kind: &messages.Command_SetMaintenance{
+			SetMaintenance: &messages.SetMaintenance{Host: m.Host, Expired: m.StartedAt},
+		}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
+			delete(ms.deciding, key)
+			propose.TookEffect(ctx, "end a maintenance", o)
+		})
+	}
+}
+
+// successor returns the best candidate for master. A master in maintenance cannot wait until missed heartbeats lower
+// the rank of a dead voter, so it skips the voters that are out of contact.
+func (ms *Membership) successor(self string) string {
+	if ms.cluster.InMaintenance(self, ms.row(self)) {
+		for _, c := range ms.candidates {
+			active := func(p *messages.LogProgress) bool { return p.RaftId == c.RaftId && p.RecentlyActive }
+			if slices.ContainsFunc(ms.log.GetProgress(), active) {
+				return c.Node
+			}
+		}
+	}
+	return ms.candidates[0].Node
+}

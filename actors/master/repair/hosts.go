@@ -1,0 +1,136 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/maintenance"
+	"tiercel/cluster/model"
+	"tiercel/cluster/names"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+func (r *Repair) hosts() names.Hosts { return names.HostsOf(r.status.WorkerNodes, r.status.Workers) }
+
+// onDrainHost starts or cancels the drain of each worker of a host. It proposes the commands together, so that copies
+// do not move between these workers.
+func (r *Repair) onDrainHost(ctx *runtime.Context, to *actor.PID, m *messages.DrainHost) {
+	host, err := r.hosts().Find(m.Host)
+	if err != nil {
+		r.replyJob(ctx, to, m.Header, 0, nil, err)
+		return
+	}
+	if m.DryRun {
+		r.draft(ctx, to, m.Header, messages.JobKind_DRAIN, 0, host.Nodes...)
+		return
+	}
+	reply, left := &messages.StartJobReply{Header: messages.ReplyHeader(m.Header)}, len(host.Nodes)
+	if !m.Cancel {
+		reply.Warnings = r.lacksWithout(host.Nodes...)
+	}
+	for _, node := range host.Nodes {
+		cmd := cancelDrain(node)
+		if !m.Cancel {
+			cmd = operatorJob(&messages.CreateJob{Kind: messages.JobKind_DRAIN, Subject: node})
+		}
+		active := r.jobID(replication.JobKey{Kind: messages.JobKind_DRAIN, Subject: node})
+		r.change(ctx, "drain", cmd, func(ctx *runtime.Context, id uint64, err error) {
+			reply.Error = cmp.Or(reply.Error, messages.FromError(err))
+			if j := r.job(cmp.Or(id, active)); j != nil {
+				reply.Jobs = append(reply.Jobs, r.info(ctx.Now(), j))
+			}
+			if left--; left == 0 {
+				ctx.SendBulk(to, reply)
+			}
+		})
+	}
+}
+
+// afterLog is like later, but reads the state of the voters before the catalog.
+func afterLog[M any](r *Repair, ctx *runtime.Context, m M, handle func(*runtime.Context, *actor.PID, M)) {
+	if len(r.awaitLog)+len(r.operatorRequests) >= maxWaitingRequests {
+		return
+	}
+	to := ctx.Sender()
+	r.awaitLog = append(r.awaitLog, func(ctx *runtime.Context) { handle(ctx, to, m) })
+	r.readLog(ctx)
+}
+
+func (r *Repair) readLog(ctx *runtime.Context) {
+	if len(r.awaitLog) > 0 {
+		ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.DescribeLog{Header: &messages.Header{}})
+	}
+}
+
+func (r *Repair) onLog(ctx *runtime.Context, m *messages.DescribeLogReply) {
+	reading := len(r.operatorRequests) > 0
+	r.log, r.operatorRequests, r.awaitLog = m, append(r.operatorRequests, r.awaitLog...), nil
+	if !reading {
+		r.readCatalog(ctx)
+	}
+}
+
+// silentTicks is the age of a worker's newest report from which the safety check counts the worker as down.
+const silentTicks = 3
+
+func (r *Repair) maintenanceInput() maintenance.Input {
+	conf := &raftpb.ConfState{}
+	_ = proto.Unmarshal(r.log.ConfState, conf) // cannot fail: this node has encoded it
+	in := maintenance.Input{
+		Cluster: r.cluster(), Hosts: r.hosts(), Workers: make(map[string]*messages.WorkerRow), VolumesOn: r.view.On,
+		Log: r.log.Progress, Joint: len(conf.VotersOutgoing) > 0,
+		Responds: func(node string) bool {
+			age := r.scores.GetWorkers()[node].GetReportAgeMicros()
+			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()
+		},
+	}
+	for i, node := range r.status.WorkerNodes {
+		in.Workers[node] = r.status.Workers[i]
+	}
+	return in
+}
+
+// onChangeMaintenance starts, extends or ends a maintenance. The answer is assessed after the change is logged, so two
+// concurrent requests cannot both be told that a stop is safe because of the other host.
+func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ChangeMaintenance) {
+	const op = "maintenance"
+	host, err := r.hosts().Find(m.Host)
+	answer := func(ctx *runtime.Context, _ uint64, err error) {
+		reply := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)}
+		if err == nil {
+			reply.Hosts = append(reply.Hosts, maintenance.Assess(r.maintenanceInput(), host))
+		}
+		ctx.Send(to, reply)
+	}
+	if err != nil || m.DryRun {
+		answer(ctx, 0, err)
+		return
+	}
+	if m.DurationMs != 0 && !m.Force && r.cluster().MaintenanceOf(host.ID) == nil {
+		if a := maintenance.Assess(r.maintenanceInput(), host); len(a.Blockers) > 0 {
+			answer(ctx, 0, model.Errorf(model.CodeConflict, op, "not started, because it is not safe to stop %s: %s",
+				host.Name, strings.Join(slices.Concat(a.Blockers, a.Warnings), "; ")))
+			return
+		}
+	}
+	r.change(ctx, op, &messages.Command{Kind: &messages.Command_SetMaintenance{
+		SetMaintenance: &messages.SetMaintenance{Host: host.ID, Name: host.Name, DurationMs: m.DurationMs},
+	}}, answer)
+}
+
+func (r *Repair) onListMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ListMaintenance) {
+	reply, in := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header)}, r.maintenanceInput()
+	for _, host := range in.Hosts {
+		if in.Cluster.MaintenanceOf(host.ID) != nil {
+			reply.Hosts = append(reply.Hosts, maintenance.Assess(in, host))
+		}
+	}
+	ctx.Send(to, reply)
+}

@@ -1,0 +1,54 @@
+package replication
+
+import (
+	"fmt"
+
+	"tiercel/cluster/compaction"
+	"tiercel/messages"
+)
+
+// leastReachable is the number of reachable copies below which maintenance does not postpone a repair.
+const leastReachable = 2
+
+// isExcused reports whether a copy on an unreachable worker is expected back from maintenance. A damaged copy, or one
+// that a job has not finished, is not worth waiting for.
+func isExcused(w *Worker, m *messages.VolumeMember) bool {
+	return w.Maintenance && !m.Damaged && (m.Verified || m.Job == 0)
+}
+
+// wantedNow returns how many reachable copies a volume should have while its excused copies are away.
+func (p *planner) wantedNow(v *volume) int {
+	if len(v.excused) == 0 {
+		return v.wanted
+	}
+	wanted := v.target - p.spread(nodesOf(v.excused)).hosts
+	if v.row.LiveBytes > 0 || compaction.Pinned(p.in.Pins, v.row) {
+		wanted = max(wanted, leastReachable)
+	}
+	return min(v.wanted, wanted)
+}
+
+func lastCopyReason(node string) reason {
+	return reason{
+		JobKey{Kind: messages.JobKind_REPAIR, Subject: node},
+		fmt.Sprintf("worker %s is in maintenance, and volumes are down to their last copy", node),
+	}
+}
+
+// awaitExcused adds a blocker to a job that cannot give up a copy of a volume until an excused copy is back.
+func (p *planner) awaitExcused(v *volume, key JobKey) {
+	if len(v.excused) > 0 && p.spread(nodesOf(v.good)).hosts < v.wanted {
+		p.block(key, fmt.Sprintf("it ends when worker %s is back from maintenance", v.excused[0].Node))
+	}
+}
+
+// hostsInService counts the hosts that can hold copies and are not in maintenance.
+func (p *planner) hostsInService() int {
+	hosts := make(map[string]bool)
+	for i := range p.in.Workers {
+		if w := &p.in.Workers[i]; canHold(w) && w.Maintenance {
+			hosts[w.Machine()] = true
+		}
+	}
+	return p.hosts - len(hosts)
+}
