@@ -224,3 +224,11 @@ func TestSealToReclaim_WhatIsWorthCompacting(t *testing.T) {
 		assert.Equal(t, c.want, got, c.what)
 	}
 }
+
+func TestMovable_LeavesContentOnAHostInMaintenanceUnlessSpaceIsNeeded(t *testing.T) {
+	rows := []*messages.VolumeRow{volume(1, sealed, 1000, 0), volume(2, sealed, 1000, 1)}
+	s := compaction.Space{Rows: rows, Maintenance: map[string]bool{"n-1": true}}
+	assert.Equal(t, rows[:1], s.Movable())
+	s.Squeezed = s.Maintenance
+	assert.Equal(t, rows, s.Movable())
+}

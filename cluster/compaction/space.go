@@ -21,6 +21,8 @@ type Space struct {
 	Evictable       bool   // a lifecycle rule allows to evict some files
 	// Squeezed has the workers whose disks stay short of space after ordinary compaction and eviction.
 	Squeezed map[string]bool
+	// Maintenance has the workers whose hosts are in maintenance.
+	Maintenance map[string]bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Workers map[string]*messages.WorkerView // by node
@@ -41,8 +43,16 @@ func (s *Space) Movable() []*messages.VolumeRow {
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
-		return row.State == messages.VolumeState_SEALED && Pinned(s.Backups, row) && !Damaged(row) && !s.overdue(row)
+		return row.State == messages.VolumeState_SEALED && !Damaged(row) &&
+			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row))
 	})
+}
+
+// awaitsMaintenance reports whether the content of a volume stays in place until a maintenance ends. To move it would
+// cause the traffic that maintenance avoids, and its new volume may have fewer copies. A lack of space comes first.
+func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
+	planned := func(m *messages.VolumeMember) bool { return s.Maintenance[m.Node] }
+	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == Roomy
 }
 
 // overdue reports whether a volume should be compacted although a backup holds it. An earlier backup has held it, too,

@@ -51,8 +51,7 @@ type worker struct {
 	lastHeartbeat time.Time // last heartbeat, real or inferred from the logged state
 	last          time.Time // last real heartbeat; zero if none
 	row           int       // heartbeats in a row
-	maintenance   bool      // its host is in maintenance
-	expected      bool      // its last heartbeat arrived during maintenance
+	excusedUntil  time.Time // see Excuse
 }
 
 // NewTracker begins at now.
@@ -80,11 +79,12 @@ func (t *Tracker) Follow(node string, state messages.WorkerState, now time.Time)
 	}
 }
 
-// SetMaintenance says whether the host of a worker is in maintenance. Such a worker is not decommissioned, and its
-// first heartbeat makes it healthy again, so that ending the maintenance right after a reboot starts no repair.
-func (t *Tracker) SetMaintenance(node string, on bool) {
+// Excuse records that the host of a worker is in maintenance now. Such a worker is not decommissioned, and one
+// heartbeat makes it healthy again. Both hold for RecoverAfter further intervals, because a script may end the
+// maintenance while the worker is still starting.
+func (t *Tracker) Excuse(node string, now time.Time) {
 	if w := t.workers[node]; w != nil {
-		w.maintenance = on
+		w.excusedUntil = now.Add(RecoverAfter * t.interval)
 	}
 }
 
@@ -99,7 +99,7 @@ func (t *Tracker) RecordHeartbeat(node string, now time.Time) {
 	} else {
 		w.row = 1
 	}
-	w.lastHeartbeat, w.last, w.expected = now, now, w.maintenance
+	w.lastHeartbeat, w.last = now, now
 }
 
 // Missed is how many whole intervals a worker has missed.
@@ -157,16 +157,16 @@ func (t *Tracker) Tick(now time.Time) []Transition {
 	t.ticked = now
 	var out []Transition
 	for node, w := range t.workers {
-		missed := t.Missed(node, now)
-		if w.state != messages.WorkerState_HEALTHY && missed == 0 && (w.row >= RecoverAfter || w.expected) {
+		missed, excused := t.Missed(node, now), now.Before(w.excusedUntil)
+		if w.state != messages.WorkerState_HEALTHY && missed == 0 && (w.row >= RecoverAfter || excused && w.row > 0) {
 			cause := fmt.Sprintf("%d heartbeats in a row", w.row)
-			if w.expected {
-				cause = "it returned during maintenance"
+			if excused {
+				cause = "it returned from maintenance"
 			}
 			out = append(out, Transition{Node: node, From: w.state, To: messages.WorkerState_HEALTHY, Cause: cause})
 			continue
 		}
-		if w.maintenance && w.state == messages.WorkerState_UNREACHABLE {
+		if excused && w.state == messages.WorkerState_UNREACHABLE {
 			continue
 		}
 		for _, s := range steps {

@@ -162,13 +162,12 @@ func TestTracker_InMaintenanceAWorkerIsNotDecommissionedAndReturnsWithOneHeartbe
 	now := time.Unix(0, 0)
 	tracker := NewTracker(time.Second, now)
 	tracker.Follow("a", messages.WorkerState_UNREACHABLE, now)
-	tracker.SetMaintenance("a", true)
 	for range 2 * DecommissionedAt {
+		tracker.Excuse("a", now)
 		now = now.Add(time.Second)
 		assert.Empty(t, tracker.Tick(now))
 	}
 	tracker.RecordHeartbeat("a", now)
-	tracker.SetMaintenance("a", false)
 	if due := tracker.Tick(now); assert.Len(t, due, 1) {
 		assert.Equal(t, messages.WorkerState_HEALTHY, due[0].To)
 	}

@@ -173,6 +173,12 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.Settings, space.Backups = c.cluster.GetSettings(), c.cluster.GetPins()
 	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
+	space.Maintenance = make(map[string]bool)
+	for i, node := range c.nodes {
+		if c.cluster.InMaintenance(node, c.workers[i]) {
+			space.Maintenance[node] = true
+		}
+	}
 	if !space.Rest.Fits(space) {
 		space.Rest = rules.NewRest(space)
 		c.view.Judge(space.Rest)

@@ -191,7 +191,9 @@ func (ms *Membership) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	ms.Expire(now)
 	for i, node := range ms.nodes {
 		ms.tracker.Follow(node, ms.rows[i].State, now)
-		ms.tracker.SetMaintenance(node, ms.cluster.InMaintenance(node, ms.rows[i]))
+		if ms.cluster.InMaintenance(node, ms.rows[i]) {
+			ms.tracker.Excuse(node, now)
+		}
 		if seenAt, ok := ms.lastSeen[node]; ok && ms.tracker.LastHeartbeat(node).IsZero() {
 			ms.tracker.RecordHeartbeat(node, seenAt) // its heartbeat came before its row
 		}

@@ -1,16 +1,18 @@
 package manage
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"time"
 
-	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/cli"
 	"tiercel/httpapi/api"
 )
+
+const maintenancePoll = 250 * time.Millisecond
 
 func maintenanceCommand() *cli.Command {
 	return cli.Group(&cli.Command{
@@ -59,9 +61,8 @@ is 0 if the maintenance could start.`,
 
 func startMaintenance(c *cli.Call, request api.MaintenanceRequest, wait time.Duration) error {
 	m, err := c.Conn.StartMaintenance(c.Context(), c.Args[0], request)
-	if model.CodeOf(err) == model.CodeConflict {
-		return model.Errorf(model.CodeConflict, "maintenance", "%s\nTo start it anyway, add --force.",
-			tiercel.Message(err))
+	if refusal, ok := errors.AsType[*model.Error](err); ok && refusal.Code == model.CodeConflict {
+		refusal.Message += "; --force starts it anyway"
 	}
 	if err == nil && !request.DryRun && (len(m.Blockers) == 0 || !request.Force) {
 		m, err = awaitSafe(c, m, wait)
@@ -87,7 +88,7 @@ func startMaintenance(c *cli.Call, request api.MaintenanceRequest, wait time.Dur
 // new master reports some until it has heard from the workers.
 func awaitSafe(c *cli.Call, m api.Maintenance, wait time.Duration) (api.Maintenance, error) {
 	for deadline := time.Now().Add(wait); !m.SafeToStop && time.Now().Before(deadline); {
-		if err := cli.Sleep(c.Context(), 250*time.Millisecond); err != nil {
+		if err := cli.Sleep(c.Context(), maintenancePoll); err != nil {
 			return m, err
 		}
 		list, err := c.Conn.Maintenance(c.Context())
@@ -129,13 +130,15 @@ func printFindings(out io.Writer, prefix string, m api.Maintenance) {
 }
 
 func endMaintenanceCommand() *cli.Command {
-	return cli.Client(&cli.Command{
+	var wait time.Duration
+	cmd := cli.Client(&cli.Command{
 		Use:   "end HOST",
 		Short: "Return a host to service",
-		Long: `The host takes new data again. Workers that are still down are treated as failed: the
-heartbeats that they have missed count, and their data is copied elsewhere.`,
+		Long: `The host takes new data again. Workers that are still down are treated as failed, and their
+data is copied elsewhere. The command first waits briefly for workers that are starting.`,
 		Example: "  tiercel maintenance end store-2",
 	}, func(c *cli.Call) error {
+		awaitWorkers(c, wait)
 		m, err := c.Conn.EndMaintenance(c.KeepRaw(), c.Args[0])
 		return c.ShowRaw(err, func() {
 			fmt.Fprintf(c, "%s is out of maintenance, with %d of %s up\n", m.Host, m.WorkersUp,
@@ -145,6 +148,19 @@ heartbeats that they have missed count, and their data is copied elsewhere.`,
 			}
 		})
 	})
+	cmd.Flags().DurationVar(&wait, "wait", 5*time.Second, "how long to wait for workers that are still down")
+	return cmd
+}
+
+// awaitWorkers returns when all workers of the host are up, or after wait. The next request reports any error.
+func awaitWorkers(c *cli.Call, wait time.Duration) {
+	down := func(m api.Maintenance) bool { return m.Host == c.Args[0] && m.WorkersUp < m.Workers }
+	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
+		list, err := c.Conn.Maintenance(c.Context())
+		if err != nil || !slices.ContainsFunc(list.Hosts, down) || cli.Sleep(c.Context(), maintenancePoll) != nil {
+			return
+		}
+	}
 }
 
 func listMaintenanceCommand() *cli.Command {
