@@ -73,7 +73,8 @@ var allowed = map[string]string{
 	"POST /api/v1/storage/cluster/hosts/{id}/drain": "A", "DELETE /api/v1/storage/cluster/hosts/{id}/drain": "A",
 	"POST /api/v1/storage/cluster/hosts/{id}/maintenance": "A", "GET /api/v1/storage/cluster/maintenance": "RWA",
 	"DELETE /api/v1/storage/cluster/hosts/{id}/maintenance": "A",
-	"POST /api/v1/storage/cluster/init":                     "A", "GET /startedz": "-rwaRWA", "HEAD /startedz": "-rwaRWA",
+
+	"POST /api/v1/storage/cluster/init": "A", "GET /startedz": "-rwaRWA", "HEAD /startedz": "-rwaRWA",
 	"POST /api/v1/storage/cluster/storm-brake/release": "A", "POST /api/v1/storage/cluster/rebalance": "A",
 	"POST /api/v1/storage/cluster/scrub": "A", "POST /api/v1/storage/cluster/jobs/{id}/pause": "A",
 	"POST /api/v1/storage/cluster/jobs/{id}/resume": "A", "POST /api/v1/storage/cluster/jobs/{id}/cancel": "A",

@@ -28,6 +28,7 @@ var (
 		api.BatchItem{}, api.BatchEnded{},
 		api.ClusterStatus{}, api.Master{}, api.Promotion{}, api.Worker{}, api.WorkerReport{}, api.WorkerList{},
 		api.Job{}, api.JobList{}, api.RebalanceList{}, api.Move{}, api.Plan{},
+		api.HostDrain{}, api.Maintenance{}, api.MaintenanceList{},
 		api.Warning{}, api.Event{}, api.EventList{}, api.Identity{},
 		api.Actors{}, api.Actor{}, api.NodeList{}, api.Node{}, api.Locations{}, api.Location{},
 		api.History{}, api.HistoryPoint{}, api.Traffic{}, api.RequestRates{},
@@ -45,6 +46,7 @@ var (
 	requests = []any{
 		api.Relocation{}, api.RetierRequest{}, api.BatchLine{}, api.BatchRead{}, api.PromoteRequest{},
 		api.RebalanceRequest{}, api.JobRequest{},
+		api.MaintenanceRequest{},
 		api.TierChange{}, api.QuotaChange{}, api.VersioningChange{}, api.Rollback{}, api.LinkRequest{},
 		api.LockChange{},
 		api.LinkChange{},

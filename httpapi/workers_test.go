@@ -116,7 +116,7 @@ func TestMaintenance_NeedsAPeriodOfAtMostAWeek(t *testing.T) {
 	for _, body := range []string{`{}`, `{"duration_seconds":0}`, `{"duration_seconds":604801}`} {
 		assert.Equal(t, 400, w.do("POST", url, strings.NewReader(body)).status, body)
 	}
-	assert.JSONEq(t, `{"host":"rack/1","until":"1970-01-01T00:30:00Z","workers":0,"workers_up":0,
+	assert.JSONEq(t, `{"host":"rack/1","until":"1970-01-01T00:30:00.000Z","workers":0,"workers_up":0,
 	 "safe_to_stop":false,"blockers":[],"pending":["the master"],"warnings":[]}`,
 		string(w.do("POST", url, strings.NewReader(`{"duration_seconds":1800}`)).body))
 }

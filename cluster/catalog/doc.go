@@ -38,7 +38,7 @@
 //	           views
 //	retry      idempotency sessions                   whether a command repeats an earlier one
 //	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
-//	worker     jobs                                   which workers exist, their states, and the jobs that move data
+//	worker     jobs maintenance                       which workers exist, their states, and the jobs that move data
 //	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
 //	           feed index
 //	file       directory extents list                 whether a put, move or delete succeeds; what a listing returns

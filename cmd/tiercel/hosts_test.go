@@ -24,7 +24,7 @@ func TestMaintenance_StartSucceedsOnlyWhenTheHostIsSafeToStop(t *testing.T) {
 
 func TestDrain_TakesAHostIfNoWorkerHasTheName(t *testing.T) {
 	c := newShell(t)
-	shared := said(`{"error":{"code":"invalid_argument","message":"2 workers are named a"}}`)
+	shared := said("invalid_argument")
 	shared.Status = 400
 	c.server.Say("POST /cluster/workers/a/drain", shared)
 	c.server.Say("POST /cluster/hosts/a/drain", said(`{"jobs":[`+aJob("running", "0")+`]}`))

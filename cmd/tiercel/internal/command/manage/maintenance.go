@@ -15,7 +15,7 @@ import (
 const maintenancePoll = 250 * time.Millisecond
 
 func maintenanceCommand() *cli.Command {
-	return cli.Group(&cli.Command{
+	return cli.Client(&cli.Command{
 		Use:   "maintenance",
 		Short: "Stop a host for a while, without repair of its data",
 		Long: `Use it for a reboot, an upgrade or a hardware change. The master and the open volumes move
@@ -24,7 +24,7 @@ repaired. 'tiercel workers' lists the hosts.`,
 		Example: `  tiercel maintenance start store-2 --for 30m
   tiercel maintenance ls
   tiercel maintenance end store-2`,
-	}, startMaintenanceCommand(), endMaintenanceCommand(), listMaintenanceCommand())
+	}, listMaintenance, startMaintenanceCommand(), endMaintenanceCommand(), listMaintenanceCommand())
 }
 
 func startMaintenanceCommand() *cli.Command {
@@ -170,22 +170,24 @@ func listMaintenanceCommand() *cli.Command {
 		Short:   "List the hosts in maintenance",
 		Long:    "Shows when each maintenance ends, how many workers are up, and whether a stop is safe now.",
 		Example: "  tiercel maintenance ls",
-	}, func(c *cli.Call) error {
-		list, err := c.Conn.Maintenance(c.KeepRaw())
-		return c.ShowRaw(err, func() {
-			if len(list.Hosts) == 0 {
-				fmt.Fprintln(c, "no host is in maintenance")
+	}, listMaintenance)
+}
+
+func listMaintenance(c *cli.Call) error {
+	list, err := c.Conn.Maintenance(c.KeepRaw())
+	return c.ShowRaw(err, func() {
+		if len(list.Hosts) == 0 {
+			fmt.Fprintln(c, "no host is in maintenance")
+		}
+		for row, m := range cli.Table(c, "HOST\tUNTIL\tWORKERS UP\tSTATE", list.Hosts) {
+			state := verdict(m)
+			if m.WorkersUp == 0 {
+				state = "down"
 			}
-			for row, m := range cli.Table(c, "HOST\tUNTIL\tWORKERS UP\tSTATE", list.Hosts) {
-				state := verdict(m)
-				if m.WorkersUp == 0 {
-					state = "down"
-				}
-				row(m.Host, until(m), fmt.Sprintf("%d of %d", m.WorkersUp, m.Workers), state)
-			}
-			for _, m := range list.Hosts {
-				printFindings(c, m.Host+": ", m)
-			}
-		})
+			row(m.Host, until(m), fmt.Sprintf("%d of %d", m.WorkersUp, m.Workers), state)
+		}
+		for _, m := range list.Hosts {
+			printFindings(c, m.Host+": ", m)
+		}
 	})
 }
