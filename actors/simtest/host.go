@@ -72,6 +72,7 @@ func (s *story) addHostWith(disk *vfs.MemFS) *host {
 	h.older = s.params.Upgrade && h.number <= s.params.Nodes
 	s.hosts = append(s.hosts, h)
 	h.node = s.world.AddNodeAt(s.freshAddress(), h.name, disk, 1, h.boot)
+	s.varyBandwidth(h)
 	h.keepUp()
 	return h
 }

@@ -27,6 +27,14 @@ func (s *story) varyOptions(opt *actors.Options) {
 	vary(s, "options.UploadIdle", &opt.UploadIdle, time.Second)
 }
 
+// varyBandwidth lets the seed limit the link of a host, so that faults hit messages that are queued or partly sent.
+func (s *story) varyBandwidth(h *host) {
+	const unlimited = 16 << 20
+	if rate := s.world.Knob("link.bytesPerSecond", unlimited, 1<<20); rate < unlimited {
+		h.node.SetBandwidth(rate)
+	}
+}
+
 // delayOneKind holds back one kind of message from a host by up to longest, for a while. The kind is the one with the
 // lowest salted hash that the host has sent so far, so rare kinds are chosen as often as frequent ones.
 func (s *story) delayOneKind(h *host, longest, span time.Duration) {

@@ -30,7 +30,7 @@ type saturated struct {
 
 func newSaturated(t *testing.T, params Params, volumeBytes uint64) *saturated {
 	c := &saturated{load: &loadWatch{}}
-	params.Still, params.LargeCatalog, params.ArchiveEvery = true, true, 5*time.Second
+	params.LargeCatalog, params.ArchiveEvery = true, 5*time.Second
 	params.observe = func(h *host, rt runtime.Runtime) vfs.FS {
 		h.tune = func(opt *actors.Options) {
 			opt.MaxVolumeBytes, opt.CapacityBytes, opt.Settings.BackgroundBytesPerSecond = volumeBytes, 512<<20, 0
@@ -106,13 +106,13 @@ func (c *saturated) finish() {
 }
 
 func TestStory_ALargeWriteOverSlowLinksGetsAllCopies(t *testing.T) {
-	c := newSaturated(t, Params{Seed: 4100, Nodes: 3}, 64<<20)
+	c := newSaturated(t, Params{Seed: 4100, Nodes: 3, Still: true}, 64<<20)
 	c.write(0, model.TierCritical, 2<<20)
 	c.finish()
 }
 
 func TestStory_ManyWritersOnFullLinksGetAllCopies(t *testing.T) {
-	c := newSaturated(t, Params{Seed: 4101, Nodes: 3}, 64<<20)
+	c := newSaturated(t, Params{Seed: 4101, Nodes: 3, Still: true}, 64<<20)
 	for range 48 {
 		c.write(0, model.TierCritical, 128<<10)
 	}
@@ -123,7 +123,9 @@ func TestStory_ManyWritersOnFullLinksGetAllCopies(t *testing.T) {
 func TestSaturationSeeds(t *testing.T) {
 	knobs := regexp.MustCompile(`^(worker|gateway)\..*(Bytes|Messages|Items)$`)
 	playSeeds(t, func(t *testing.T, seed uint64) map[string]int {
-		params := Params{Seed: seed, Nodes: 3 + int(seed%3), StoredIndex: usesStoredIndex(seed), Knobs: knobs}
+		params := Params{
+			Seed: seed, Nodes: 3 + int(seed%3), Still: true, StoredIndex: usesStoredIndex(seed), Knobs: knobs,
+		}
 		c := newSaturated(t, params, 64<<20)
 		s, random := c.story, c.story.world.Rand()
 		for _, h := range s.hosts {
