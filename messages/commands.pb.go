@@ -2298,6 +2298,7 @@ type CreateVolume struct {
 	Tier          uint32                 `protobuf:"varint,1,opt,name=tier,proto3" json:"tier,omitempty"`
 	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	Decision      string                 `protobuf:"bytes,3,opt,name=decision,proto3" json:"decision,omitempty"`
+	Large         bool                   `protobuf:"varint,4,opt,name=large,proto3" json:"large,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2351,6 +2352,13 @@ func (x *CreateVolume) GetDecision() string {
 		return x.Decision
 	}
 	return ""
+}
+
+func (x *CreateVolume) GetLarge() bool {
+	if x != nil {
+		return x.Large
+	}
+	return false
 }
 
 type SealVolume struct {
@@ -5060,11 +5068,12 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aextents\x18\x04 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\";\n" +
 	"\vAbortUpload\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x14\n" +
-	"\x05begun\x18\x02 \x01(\x04R\x05begun\"X\n" +
+	"\x05begun\x18\x02 \x01(\x04R\x05begun\"n\n" +
 	"\fCreateVolume\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x1a\n" +
-	"\bdecision\x18\x03 \x01(\tR\bdecision\"\xdd\x01\n" +
+	"\bdecision\x18\x03 \x01(\tR\bdecision\x12\x14\n" +
+	"\x05large\x18\x04 \x01(\bR\x05large\"\xdd\x01\n" +
 	"\n" +
 	"SealVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +

@@ -98,6 +98,7 @@ type BeginItem struct {
 	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                              // id in the log of the upload that it belongs to; 0: not there yet
 	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"` // only reserve write_bytes of the tenant's quota; grant no volume
 	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                // items with the same nonzero number share a volume if possible, and so one group commit
+	LargeFrom     string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`        // the entry node, if the item belongs to a large write
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -221,6 +222,13 @@ func (x *BeginItem) GetBatch() uint64 {
 		return x.Batch
 	}
 	return 0
+}
+
+func (x *BeginItem) GetLargeFrom() string {
+	if x != nil {
+		return x.LargeFrom
+	}
+	return ""
 }
 
 type BeginReply struct {
@@ -428,6 +436,51 @@ func (x *ReleaseQuota) GetWrites() []uint64 {
 	return nil
 }
 
+// Gateway -> coordinator, repeated while writes take long: how many are granted and not committed, by volume.
+type VolumesInUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Writes        map[uint64]uint32      `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumesInUse) Reset() {
+	*x = VolumesInUse{}
+	mi := &file_messages_coordinator_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumesInUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumesInUse) ProtoMessage() {}
+
+func (x *VolumesInUse) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_coordinator_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumesInUse.ProtoReflect.Descriptor instead.
+func (*VolumesInUse) Descriptor() ([]byte, []int) {
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *VolumesInUse) GetWrites() map[uint64]uint32 {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
 type Commit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -438,7 +491,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_messages_coordinator_proto_msgTypes[5]
+	mi := &file_messages_coordinator_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +503,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[5]
+	mi := &file_messages_coordinator_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +516,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{5}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Commit) GetHeader() *Header {
@@ -490,7 +543,7 @@ type CommitReply struct {
 
 func (x *CommitReply) Reset() {
 	*x = CommitReply{}
-	mi := &file_messages_coordinator_proto_msgTypes[6]
+	mi := &file_messages_coordinator_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -502,7 +555,7 @@ func (x *CommitReply) String() string {
 func (*CommitReply) ProtoMessage() {}
 
 func (x *CommitReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[6]
+	mi := &file_messages_coordinator_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -515,7 +568,7 @@ func (x *CommitReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitReply.ProtoReflect.Descriptor instead.
 func (*CommitReply) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{6}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CommitReply) GetHeader() *Header {
@@ -544,7 +597,7 @@ type CommitOutcome struct {
 
 func (x *CommitOutcome) Reset() {
 	*x = CommitOutcome{}
-	mi := &file_messages_coordinator_proto_msgTypes[7]
+	mi := &file_messages_coordinator_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -556,7 +609,7 @@ func (x *CommitOutcome) String() string {
 func (*CommitOutcome) ProtoMessage() {}
 
 func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[7]
+	mi := &file_messages_coordinator_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -569,7 +622,7 @@ func (x *CommitOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitOutcome.ProtoReflect.Descriptor instead.
 func (*CommitOutcome) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{7}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CommitOutcome) GetProposal() uint64 {
@@ -613,7 +666,7 @@ type ChangeTier struct {
 
 func (x *ChangeTier) Reset() {
 	*x = ChangeTier{}
-	mi := &file_messages_coordinator_proto_msgTypes[8]
+	mi := &file_messages_coordinator_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -625,7 +678,7 @@ func (x *ChangeTier) String() string {
 func (*ChangeTier) ProtoMessage() {}
 
 func (x *ChangeTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[8]
+	mi := &file_messages_coordinator_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -638,7 +691,7 @@ func (x *ChangeTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTier.ProtoReflect.Descriptor instead.
 func (*ChangeTier) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{8}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ChangeTier) GetHeader() *Header {
@@ -681,7 +734,7 @@ type ChangeSettings struct {
 
 func (x *ChangeSettings) Reset() {
 	*x = ChangeSettings{}
-	mi := &file_messages_coordinator_proto_msgTypes[9]
+	mi := &file_messages_coordinator_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +746,7 @@ func (x *ChangeSettings) String() string {
 func (*ChangeSettings) ProtoMessage() {}
 
 func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[9]
+	mi := &file_messages_coordinator_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +759,7 @@ func (x *ChangeSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSettings.ProtoReflect.Descriptor instead.
 func (*ChangeSettings) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{9}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeSettings) GetHeader() *Header {
@@ -750,7 +803,7 @@ type ChangeClusterReply struct {
 
 func (x *ChangeClusterReply) Reset() {
 	*x = ChangeClusterReply{}
-	mi := &file_messages_coordinator_proto_msgTypes[10]
+	mi := &file_messages_coordinator_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +815,7 @@ func (x *ChangeClusterReply) String() string {
 func (*ChangeClusterReply) ProtoMessage() {}
 
 func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[10]
+	mi := &file_messages_coordinator_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +828,7 @@ func (x *ChangeClusterReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeClusterReply.ProtoReflect.Descriptor instead.
 func (*ChangeClusterReply) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{10}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ChangeClusterReply) GetHeader() *Header {
@@ -825,7 +878,7 @@ type InstallLicense struct {
 
 func (x *InstallLicense) Reset() {
 	*x = InstallLicense{}
-	mi := &file_messages_coordinator_proto_msgTypes[11]
+	mi := &file_messages_coordinator_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -837,7 +890,7 @@ func (x *InstallLicense) String() string {
 func (*InstallLicense) ProtoMessage() {}
 
 func (x *InstallLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[11]
+	mi := &file_messages_coordinator_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -850,7 +903,7 @@ func (x *InstallLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicense.ProtoReflect.Descriptor instead.
 func (*InstallLicense) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{11}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *InstallLicense) GetHeader() *Header {
@@ -885,7 +938,7 @@ type InstallLicenseReply struct {
 
 func (x *InstallLicenseReply) Reset() {
 	*x = InstallLicenseReply{}
-	mi := &file_messages_coordinator_proto_msgTypes[12]
+	mi := &file_messages_coordinator_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +950,7 @@ func (x *InstallLicenseReply) String() string {
 func (*InstallLicenseReply) ProtoMessage() {}
 
 func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_coordinator_proto_msgTypes[12]
+	mi := &file_messages_coordinator_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +963,7 @@ func (x *InstallLicenseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstallLicenseReply.ProtoReflect.Descriptor instead.
 func (*InstallLicenseReply) Descriptor() ([]byte, []int) {
-	return file_messages_coordinator_proto_rawDescGZIP(), []int{12}
+	return file_messages_coordinator_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *InstallLicenseReply) GetHeader() *Header {
@@ -943,7 +996,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xc9\x02\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xe8\x02\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -959,7 +1012,9 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x06upload\x18\n" +
 	" \x01(\x04R\x06upload\x12!\n" +
 	"\freserve_only\x18\f \x01(\bR\vreserveOnly\x12\x14\n" +
-	"\x05batch\x18\v \x01(\x04R\x05batch\"h\n" +
+	"\x05batch\x18\v \x01(\x04R\x05batch\x12\x1d\n" +
+	"\n" +
+	"large_from\x18\x0e \x01(\tR\tlargeFrom\"h\n" +
 	"\n" +
 	"BeginReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -978,7 +1033,12 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05write\x18\b \x01(\x04R\x05write\"@\n" +
 	"\fReleaseQuota\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
-	"\x06writes\x18\x02 \x03(\x04R\x06writes\"e\n" +
+	"\x06writes\x18\x02 \x03(\x04R\x06writes\"\x87\x01\n" +
+	"\fVolumesInUse\x12<\n" +
+	"\x06writes\x18\x01 \x03(\v2$.tiercel.v1.VolumesInUse.WritesEntryR\x06writes\x1a9\n" +
+	"\vWritesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"e\n" +
 	"\x06Commit\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12/\n" +
 	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\"p\n" +
@@ -1030,55 +1090,58 @@ func file_messages_coordinator_proto_rawDescGZIP() []byte {
 	return file_messages_coordinator_proto_rawDescData
 }
 
-var file_messages_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_messages_coordinator_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_messages_coordinator_proto_goTypes = []any{
 	(*Begin)(nil),               // 0: tiercel.v1.Begin
 	(*BeginItem)(nil),           // 1: tiercel.v1.BeginItem
 	(*BeginReply)(nil),          // 2: tiercel.v1.BeginReply
 	(*BeginGrant)(nil),          // 3: tiercel.v1.BeginGrant
 	(*ReleaseQuota)(nil),        // 4: tiercel.v1.ReleaseQuota
-	(*Commit)(nil),              // 5: tiercel.v1.Commit
-	(*CommitReply)(nil),         // 6: tiercel.v1.CommitReply
-	(*CommitOutcome)(nil),       // 7: tiercel.v1.CommitOutcome
-	(*ChangeTier)(nil),          // 8: tiercel.v1.ChangeTier
-	(*ChangeSettings)(nil),      // 9: tiercel.v1.ChangeSettings
-	(*ChangeClusterReply)(nil),  // 10: tiercel.v1.ChangeClusterReply
-	(*InstallLicense)(nil),      // 11: tiercel.v1.InstallLicense
-	(*InstallLicenseReply)(nil), // 12: tiercel.v1.InstallLicenseReply
-	(*Header)(nil),              // 13: tiercel.v1.Header
-	(*Error)(nil),               // 14: tiercel.v1.Error
-	(*Command)(nil),             // 15: tiercel.v1.Command
-	(*CommandResult)(nil),       // 16: tiercel.v1.CommandResult
-	(*TierRow)(nil),             // 17: tiercel.v1.TierRow
-	(*Settings)(nil),            // 18: tiercel.v1.Settings
-	(*ClusterRow)(nil),          // 19: tiercel.v1.ClusterRow
+	(*VolumesInUse)(nil),        // 5: tiercel.v1.VolumesInUse
+	(*Commit)(nil),              // 6: tiercel.v1.Commit
+	(*CommitReply)(nil),         // 7: tiercel.v1.CommitReply
+	(*CommitOutcome)(nil),       // 8: tiercel.v1.CommitOutcome
+	(*ChangeTier)(nil),          // 9: tiercel.v1.ChangeTier
+	(*ChangeSettings)(nil),      // 10: tiercel.v1.ChangeSettings
+	(*ChangeClusterReply)(nil),  // 11: tiercel.v1.ChangeClusterReply
+	(*InstallLicense)(nil),      // 12: tiercel.v1.InstallLicense
+	(*InstallLicenseReply)(nil), // 13: tiercel.v1.InstallLicenseReply
+	nil,                         // 14: tiercel.v1.VolumesInUse.WritesEntry
+	(*Header)(nil),              // 15: tiercel.v1.Header
+	(*Error)(nil),               // 16: tiercel.v1.Error
+	(*Command)(nil),             // 17: tiercel.v1.Command
+	(*CommandResult)(nil),       // 18: tiercel.v1.CommandResult
+	(*TierRow)(nil),             // 19: tiercel.v1.TierRow
+	(*Settings)(nil),            // 20: tiercel.v1.Settings
+	(*ClusterRow)(nil),          // 21: tiercel.v1.ClusterRow
 }
 var file_messages_coordinator_proto_depIdxs = []int32{
-	13, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
+	15, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	13, // 2: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	15, // 2: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
 	3,  // 3: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	14, // 4: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	13, // 5: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	15, // 6: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	13, // 7: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	7,  // 8: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	16, // 9: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	13, // 10: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	17, // 11: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	13, // 12: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	18, // 13: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	13, // 14: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	14, // 15: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	19, // 16: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	13, // 17: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	13, // 18: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	14, // 19: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	16, // 4: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	14, // 5: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
+	15, // 6: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	17, // 7: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	15, // 8: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	8,  // 9: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	18, // 10: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	15, // 11: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	19, // 12: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	15, // 13: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	20, // 14: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	15, // 15: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	16, // 16: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	21, // 17: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	15, // 18: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	15, // 19: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	16, // 20: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	21, // [21:21] is the sub-list for method output_type
+	21, // [21:21] is the sub-list for method input_type
+	21, // [21:21] is the sub-list for extension type_name
+	21, // [21:21] is the sub-list for extension extendee
+	0,  // [0:21] is the sub-list for field type_name
 }
 
 func init() { file_messages_coordinator_proto_init() }
@@ -1096,7 +1159,7 @@ func file_messages_coordinator_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_coordinator_proto_rawDesc), len(file_messages_coordinator_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -361,7 +361,7 @@ func (x *PutBatchReply) GetItems() []*PutReply {
 	return nil
 }
 
-// A large body: OpenUpload, then UploadPart in order (each acknowledged when
+// A large body: OpenUpload, then UploadParts, numbered from 0, in any order (each acknowledged when
 // durable as its tier says and staged in the log), then FinishUpload.
 // The gateway aborts an upload that gets no part for its idle limit.
 type OpenUpload struct {

@@ -1125,6 +1125,7 @@ type VolumeRow struct {
 	LiveRecords     int64                  `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3" json:"live_records,omitempty"` // the number of records in live_bytes
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
+	Large          bool   `protobuf:"varint,19,opt,name=large,proto3" json:"large,omitempty"` // while it is open, it takes only large writes
 	// Byte ranges below committed_end that no commit has referred to, because commits arrive out of order. Ascending.
 	Gaps []*VolumeRange `protobuf:"bytes,120,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// It may hold records that are newer than a recovered catalog, so a longer copy extends it and is never trimmed.
@@ -1296,6 +1297,13 @@ func (x *VolumeRow) GetLicensedCopies() uint32 {
 		return x.LicensedCopies
 	}
 	return 0
+}
+
+func (x *VolumeRow) GetLarge() bool {
+	if x != nil {
+		return x.Large
+	}
+	return false
 }
 
 func (x *VolumeRow) GetGaps() []*VolumeRange {
@@ -3927,7 +3935,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\x8f\x06\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xa5\x06\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -3956,7 +3964,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12!\n" +
 	"\flive_records\x18\x12 \x01(\x03R\vliveRecords\x12'\n" +
-	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12+\n" +
+	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12\x14\n" +
+	"\x05large\x18\x13 \x01(\bR\x05large\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
 	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +

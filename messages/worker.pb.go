@@ -498,8 +498,8 @@ type VolumeReport struct {
 	Writable      bool                   `protobuf:"varint,7,opt,name=writable,proto3" json:"writable,omitempty"`   // an append of this generation would be taken, in the member's role
 	Fenced        bool                   `protobuf:"varint,8,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	Damage        string                 `protobuf:"bytes,9,opt,name=damage,proto3" json:"damage,omitempty"`
-	Stopped       bool                   `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`    // was open since the worker started, and is now full or has failed
-	Full          bool                   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`          // stopped because it is full, not because of a failure
+	Stopped       bool                   `protobuf:"varint,10,opt,name=stopped,proto3" json:"stopped,omitempty"`    // was open since the worker started, and has failed
+	Full          bool                   `protobuf:"varint,11,opt,name=full,proto3" json:"full,omitempty"`          // it should be sealed, but takes appends until then
 	Suspect       string                 `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`     // the member that made it stop, empty: none
 	Followers     []*FollowerLag         `protobuf:"bytes,13,rep,name=followers,proto3" json:"followers,omitempty"` // on the primary
 	Sealed        bool                   `protobuf:"varint,14,opt,name=sealed,proto3" json:"sealed,omitempty"`
@@ -2985,7 +2985,6 @@ type VolumeStopped struct {
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
 	Watermark     uint64                 `protobuf:"varint,3,opt,name=watermark,proto3" json:"watermark,omitempty"`
 	Cause         string                 `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
-	Full          bool                   `protobuf:"varint,5,opt,name=full,proto3" json:"full,omitempty"`
 	Node          string                 `protobuf:"bytes,6,opt,name=node,proto3" json:"node,omitempty"`
 	Suspect       string                 `protobuf:"bytes,7,opt,name=suspect,proto3" json:"suspect,omitempty"` // the member that did not answer, empty: none
 	unknownFields protoimpl.UnknownFields
@@ -3050,13 +3049,6 @@ func (x *VolumeStopped) GetCause() string {
 	return ""
 }
 
-func (x *VolumeStopped) GetFull() bool {
-	if x != nil {
-		return x.Full
-	}
-	return false
-}
-
 func (x *VolumeStopped) GetNode() string {
 	if x != nil {
 		return x.Node
@@ -3069,6 +3061,59 @@ func (x *VolumeStopped) GetSuspect() string {
 		return x.Suspect
 	}
 	return ""
+}
+
+// Volume -> worker -> coordinator: the volume has reached its size limit.
+type VolumeFilled struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VolumeFilled) Reset() {
+	*x = VolumeFilled{}
+	mi := &file_messages_worker_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VolumeFilled) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VolumeFilled) ProtoMessage() {}
+
+func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VolumeFilled.ProtoReflect.Descriptor instead.
+func (*VolumeFilled) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *VolumeFilled) GetVolume() uint64 {
+	if x != nil {
+		return x.Volume
+	}
+	return 0
+}
+
+func (x *VolumeFilled) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
 }
 
 type ScanVolumeReply_Record struct {
@@ -3084,7 +3129,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +3141,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3463,7 +3508,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06unread\x18\x04 \x01(\bR\x06unread\x12*\n" +
 	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x1d\n" +
 	"\n" +
-	"durable_on\x18\x06 \x03(\tR\tdurableOn\"\xbd\x01\n" +
+	"durable_on\x18\x06 \x03(\tR\tdurableOn\"\xa9\x01\n" +
 	"\rVolumeStopped\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -3471,9 +3516,13 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x12\x1c\n" +
 	"\twatermark\x18\x03 \x01(\x04R\twatermark\x12\x14\n" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x12\n" +
-	"\x04full\x18\x05 \x01(\bR\x04full\x12\x12\n" +
 	"\x04node\x18\x06 \x01(\tR\x04node\x12\x18\n" +
-	"\asuspect\x18\a \x01(\tR\asuspectB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\asuspect\x18\a \x01(\tR\asuspect\"F\n" +
+	"\fVolumeFilled\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x02 \x01(\x04R\n" +
+	"generationB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_worker_proto_rawDescOnce sync.Once
@@ -3487,7 +3536,7 @@ func file_messages_worker_proto_rawDescGZIP() []byte {
 	return file_messages_worker_proto_rawDescData
 }
 
-var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_messages_worker_proto_goTypes = []any{
 	(*AppendRecords)(nil),          // 0: tiercel.v1.AppendRecords
 	(*AppendItem)(nil),             // 1: tiercel.v1.AppendItem
@@ -3525,63 +3574,64 @@ var file_messages_worker_proto_goTypes = []any{
 	(*CopyRecord)(nil),             // 33: tiercel.v1.CopyRecord
 	(*CopyRecordReply)(nil),        // 34: tiercel.v1.CopyRecordReply
 	(*VolumeStopped)(nil),          // 35: tiercel.v1.VolumeStopped
-	(*ScanVolumeReply_Record)(nil), // 36: tiercel.v1.ScanVolumeReply.Record
-	(*Header)(nil),                 // 37: tiercel.v1.Header
-	(*Error)(nil),                  // 38: tiercel.v1.Error
-	(*Extent)(nil),                 // 39: tiercel.v1.Extent
-	(*Warning)(nil),                // 40: tiercel.v1.Warning
-	(*Settings)(nil),               // 41: tiercel.v1.Settings
+	(*VolumeFilled)(nil),           // 36: tiercel.v1.VolumeFilled
+	(*ScanVolumeReply_Record)(nil), // 37: tiercel.v1.ScanVolumeReply.Record
+	(*Header)(nil),                 // 38: tiercel.v1.Header
+	(*Error)(nil),                  // 39: tiercel.v1.Error
+	(*Extent)(nil),                 // 40: tiercel.v1.Extent
+	(*Warning)(nil),                // 41: tiercel.v1.Warning
+	(*Settings)(nil),               // 42: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
-	37, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	38, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	37, // 2: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	38, // 2: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	3,  // 3: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	38, // 4: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	39, // 5: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	37, // 6: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	37, // 7: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	39, // 4: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	40, // 5: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	38, // 6: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	38, // 7: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
 	6,  // 8: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
 	8,  // 9: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	38, // 10: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	39, // 10: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	7,  // 11: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	40, // 12: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	37, // 13: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	37, // 14: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	38, // 15: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	37, // 16: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	37, // 17: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	38, // 18: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	37, // 19: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	37, // 20: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	38, // 21: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	37, // 22: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	37, // 23: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	38, // 24: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	37, // 25: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	37, // 26: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	38, // 27: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	36, // 28: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	37, // 29: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	37, // 30: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	38, // 31: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	37, // 32: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	37, // 33: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	38, // 34: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	37, // 35: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	37, // 36: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	38, // 37: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	41, // 38: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	37, // 39: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	39, // 40: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	37, // 41: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	38, // 42: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	37, // 43: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	39, // 44: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	37, // 45: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	38, // 46: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	39, // 47: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	39, // 48: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	41, // 12: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	38, // 13: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	38, // 14: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	39, // 15: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	38, // 16: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	38, // 17: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	39, // 18: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	38, // 19: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	38, // 20: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	39, // 21: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	38, // 22: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	38, // 23: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	39, // 24: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	38, // 25: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	38, // 26: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	39, // 27: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	37, // 28: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	38, // 29: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	38, // 30: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	39, // 31: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	38, // 32: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	38, // 33: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	39, // 34: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	38, // 35: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	38, // 36: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	39, // 37: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	42, // 38: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	38, // 39: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	40, // 40: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	38, // 41: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	39, // 42: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	38, // 43: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	40, // 44: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	38, // 45: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	39, // 46: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	40, // 47: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	40, // 48: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
 	49, // [49:49] is the sub-list for method output_type
 	49, // [49:49] is the sub-list for method input_type
 	49, // [49:49] is the sub-list for extension type_name
@@ -3604,7 +3654,7 @@ func file_messages_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_worker_proto_rawDesc), len(file_messages_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

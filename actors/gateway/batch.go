@@ -30,10 +30,13 @@ func (g *Gateway) onPutBatch(ctx *runtime.Context, m *messages.PutBatch) {
 		left: len(m.Items),
 	}
 	g.nextID++
-	number := g.nextID
+	number, bytes := g.nextID, uint64(0)
+	for _, item := range m.Items {
+		bytes += uint64(len(item.GetBody()))
+	}
 	for i, item := range m.Items {
 		o, err := newPut(item)
-		o.batch = number
+		o.batch, o.large = number, bytes > largeBytes.Get(ctx)
 		o.reply = func(g *Gateway, ctx *runtime.Context, o *op, result *messages.CommandResult, err error) {
 			b.recordOutcome(ctx, i, g.outcomeOfPut(o, result, err))
 		}

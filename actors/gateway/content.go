@@ -62,6 +62,7 @@ func (g *Gateway) forgetVolume(ctx *runtime.Context, o *op) {
 }
 
 func (g *Gateway) flushBegin(ctx *runtime.Context) {
+	g.admitWaiting(ctx)
 	if len(g.begin) == 0 || g.beginReq != 0 || !g.serving() || g.gathers(ctx) {
 		return
 	}
@@ -78,13 +79,21 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 			continue
 		}
 		g.resolveTier(o)
+		o.large = o.large || o.needs > largeBytes.Get(ctx)
+		if !g.enterFlow(ctx, o) {
+			continue
+		}
 		g.to(ctx, o, beginning)
 		o.began = o.since
-		m.Items = append(m.Items, &messages.BeginItem{
+		item := &messages.BeginItem{
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
 			ReserveOnly: o.opening,
-		})
+		}
+		if o.large {
+			item.LargeFrom = string(ctx.Runtime().Node())
+		}
+		m.Items = append(m.Items, item)
 	}
 	clear(g.begin[len(rest):])
 	g.begin = rest
@@ -219,6 +228,7 @@ func (g *Gateway) refused(ctx *runtime.Context, o *op, err error) (again bool) {
 	}
 	g.to(ctx, o, needVolume)
 	o.volume = 0
+	o.leaveFlow()
 	g.later = append(g.later, o)
 	return true
 }
@@ -245,12 +255,17 @@ func (g *Gateway) onAppended(ctx *runtime.Context, m *messages.AppendRecordsRepl
 			continue
 		}
 		o.extent, o.durableOn, o.inSync = item.Extent, item.DurableOn, item.InSync
+		o.flow.progressAt = g.now
+		o.leaveFlow()
 		g.to(ctx, o, inLane)
 		if g.atHead(o) {
 			ready = append(ready, o)
 		}
 	}
 	g.commit(ctx, ready)
+	if g.admitWaiting(ctx) {
+		g.flushBegin(ctx)
+	}
 	if retry {
 		ctx.After(retryPause.Get(ctx), retryBegin{})
 	}

@@ -58,6 +58,9 @@ type Gateway struct {
 	beginAt  time.Time
 	beginReq uint64
 
+	flows       [2 * len(model.Tiers)]flow
+	reportedUse time.Time
+
 	described   describedVolume
 	grouping    pace.Grouping
 	gatherTimer runtime.Timer // nil unless a group waits for more writes

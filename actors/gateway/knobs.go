@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/placement"
 )
 
 var (
@@ -20,6 +21,12 @@ var (
 	// maxCommitBytes limits the command bytes in one message to the master.
 	maxCommitBytes = runtime.NewKnob("gateway.maxCommitBytes", 600<<10, 1)
 	retryPause     = runtime.NewKnob("gateway.retryPause", 20*time.Millisecond, 5*time.Millisecond)
+	// flowBytes limits the content in flight of each flow. The last write or batch may exceed it.
+	flowBytes = runtime.NewKnob("gateway.flowBytes", 32<<20, 1<<10)
+	// largeBytes is the size above which a write is large.
+	largeBytes = runtime.NewKnob[uint64]("gateway.largeBytes", placement.LargeWriteBytes, 500)
+	// reportUseEvery must be well below the master's lease of a volume in use.
+	reportUseEvery = runtime.NewKnob("gateway.reportUseEvery", 300*time.Millisecond, 100*time.Millisecond)
 	// maxNamedPins limits the pins of a reply. The last one stands for all others.
 	maxNamedPins  = runtime.NewKnob("gateway.maxNamedPins", 64, 1)
 	maxReadsBatch = runtime.NewKnob("gateway.maxReadsBatch", 512, 1)

@@ -48,6 +48,10 @@ type op struct {
 	progressAt time.Time
 	transfer   *transfer // while appending
 
+	large   bool  // it belongs to a large file or batch
+	flow    *flow // in which it counts as in flight, or nil
+	waitsIn *flow // in which it waits for room, or nil
+
 	upload   *upload
 	opening  bool // opens the upload: reserves quota and has no content
 	part     uint64
@@ -133,7 +137,7 @@ func (g *Gateway) atHead(o *op) bool {
 			return false
 		}
 	}
-	return true
+	return !o.awaitsPart()
 }
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
@@ -150,6 +154,7 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 	delete(g.ops, o.id)
 	g.endTransfer(ctx, o)
 	g.held -= int64(len(o.body))
+	o.leaveFlow()
 	o.body = nil // queues may still point to o; free the body now
 	g.unreserve(ctx, o, result)
 	if o.small {
@@ -198,6 +203,7 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 	g.sweepForwards(ctx, now)
 	g.sweepUploads(ctx, now)
 	g.flushOpens(ctx)
+	g.reportUse(ctx)
 	g.begin = slices.DeleteFunc(g.begin, func(o *op) bool { return g.ops[o.id] != o })
 	if len(g.ops) == 0 {
 		return

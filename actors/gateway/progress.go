@@ -82,6 +82,10 @@ func (g *Gateway) idle(o *op) time.Duration {
 // extend restarts the deadline of o if its append has made progress, or a write for which it waits.
 func (g *Gateway) extend(ctx *runtime.Context, o *op) {
 	if t := o.transfer; t != nil && t.progressAt.After(o.progressAt) && o.appends <= maxExtendedAppends {
+		o.flow.progressAt = g.now
+		g.progressed(ctx, o)
+	}
+	if o.waitsIn != nil && o.waitsIn.progressAt.After(o.progressAt) && o.waitsIn.progressAt.After(o.since) {
 		g.progressed(ctx, o)
 	}
 	for _, lane := range o.lanes {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,6 +27,7 @@ type upload struct {
 	logID      uint64
 	begun      uint64 // sequence of an unanswered part that may have created it in the log
 	failed     bool
+	cause      error // of the first part that failed
 
 	reserved bool // the master holds a quota reservation for it
 
@@ -132,9 +134,9 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	case err != nil:
 	case len(m.Body) == 0 || len(m.Body) > model.MaxExtentBytes:
 		err = model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
-	case m.Part != u.parts:
-		err = model.Errorf(model.CodeInvalidArgument, "upload",
-			"part %d came where %d was expected; send parts in order", m.Part, u.parts)
+	case m.Part < u.staged ||
+		slices.ContainsFunc(g.lanes[uploadLane(u)], func(o *op) bool { return !o.content || o.part == m.Part }):
+		err = model.Errorf(model.CodeInvalidArgument, "upload", "part %d came twice, or after the last one", m.Part)
 	}
 	if err != nil {
 		o.upload = &upload{id: m.Upload}
@@ -156,7 +158,13 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	if g.admit(ctx, m.Header, o) {
 		u.parts++
 		u.bytes += uint64(len(m.Body))
+		slices.SortFunc(g.lanes[uploadLane(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
 	}
+}
+
+// awaitsPart reports whether o is a part that has overtaken an earlier one, which must be staged first.
+func (o *op) awaitsPart() bool {
+	return o.upload != nil && o.content && !o.upload.failed && o.part > o.upload.staged
 }
 
 func uploadLane(u *upload) string { return fmt.Sprintf("upload %d", u.id) }
@@ -168,7 +176,7 @@ func (g *Gateway) uploadOf(id uint64) (*upload, error) {
 			"upload %d is gone (dropped, idle for too long, or the gateway restarted); send the file again", id)
 	}
 	if u.failed {
-		return nil, uploadFailed()
+		return nil, cmp.Or(u.cause, uploadFailed())
 	}
 	return u, nil
 }
@@ -185,9 +193,10 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 			"a part of the upload got no answer in time; nothing was stored, send the file again")
 	}
 	if u := o.upload; err != nil {
-		u.failed = true
+		err = cmp.Or(u.cause, givenUp(err))
+		u.failed, u.cause = true, err
 		if u.logID == 0 && result == nil {
-			u.begun = o.sequence
+			u.begun = max(u.begun, o.sequence)
 		}
 	} else {
 		u.logID, u.lastActive = result.Id, ctx.Now()
@@ -195,7 +204,7 @@ func replyPart(g *Gateway, ctx *runtime.Context, o *op, result *messages.Command
 		u.hold(g.volumeOf(o))
 	}
 	ctx.Send(o.from, &messages.UploadPartReply{
-		Header: &messages.Header{Request: o.request}, Error: messages.FromError(givenUp(err)), Upload: o.upload.id,
+		Header: &messages.Header{Request: o.request}, Error: messages.FromError(err), Upload: o.upload.id,
 		Part: o.part, BodyHeld: o.appends > 1,
 	})
 }
@@ -268,8 +277,19 @@ func checkFinish(f *messages.FileAttributes, idempotencyKey string, u *upload) e
 func (g *Gateway) onDropUpload(ctx *runtime.Context, m *messages.DropUpload) {
 	if u, ok := g.uploads[m.Upload]; ok {
 		u.failed = true
+		g.abortParts(ctx, u)
+		g.releaseQuota(ctx, u.id, &u.reserved) // now, because the client may open the upload again
 	}
 	ctx.Reply(&messages.MutationReply{Header: messages.ReplyHeader(m.Header)})
+}
+
+// abortParts ends the parts of a failed upload that are not being committed, so that they are not sent in vain.
+func (g *Gateway) abortParts(ctx *runtime.Context, u *upload) {
+	for _, o := range slices.Backward(slices.Clone(g.lanes[uploadLane(u)])) {
+		if o.content && o.state != committing {
+			g.fail(ctx, o, uploadFailed())
+		}
+	}
 }
 
 // forgetStaged fails the uploads that have parts, because the catalog dropped them with the session. It clears their
@@ -289,6 +309,9 @@ func (g *Gateway) sweepUploads(ctx *runtime.Context, now time.Time) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.uploads)) {
 		u := g.uploads[id]
+		if u.failed {
+			g.abortParts(ctx, u)
+		}
 		if len(g.lanes[uploadLane(u)]) > 0 {
 			continue // it waits for the cluster, not for its client
 		}

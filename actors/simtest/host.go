@@ -155,6 +155,9 @@ func (h *host) options(rt runtime.Runtime) actors.Options {
 	if h.story.params.Nodes > 1 {
 		h.story.manyNodes(h, &opt)
 	}
+	if h.story.params.Alike {
+		opt.Worker.DiskType, opt.Worker.Rack, opt.Worker.Dc = "ssd", "", ""
+	}
 	if h.tune != nil {
 		h.tune(&opt)
 	}

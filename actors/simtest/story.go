@@ -20,6 +20,7 @@ import (
 type Params struct {
 	Seed       uint64
 	Nodes      int           // 0: one
+	Alike      bool          // all workers have SSDs, and no racks or datacenters
 	Still      bool          // nothing is rebalanced or compacted by itself
 	License    license.Level // of the new cluster; empty: enterprise
 	NoFailover bool          // one voter and a standby, whatever the number of nodes

@@ -89,6 +89,13 @@ func (w *Worker) maxVolumeBytes() uint64 {
 	return min(w.cfg.MaxVolumeBytes, max(leastFullVolume, total/volumesPerDisk))
 }
 
+func (w *Worker) onVolumeFilled(ctx *runtime.Context, m *messages.VolumeFilled) {
+	if o := w.open[m.Volume]; o != nil && o.generation == m.Generation {
+		o.full = true
+		ctx.Send(w.master, m)
+	}
+}
+
 func (w *Worker) spawnVolume(ctx *runtime.Context, m *volumeOpened) {
 	w.closeVolume(ctx, m.req.Volume)
 	self, writer, req, node := ctx.Self(), m.writer, m.req, string(ctx.Runtime().Node())

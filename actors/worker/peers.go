@@ -26,7 +26,7 @@ type pipelinesDue struct{}
 func (w *Worker) reconcilePipelines(ctx *runtime.Context) {
 	var wanted []string
 	for _, id := range slices.Sorted(maps.Keys(w.open)) {
-		if o := w.open[id]; o.writable || o.full { // a full volume still completes its batches in flight
+		if o := w.open[id]; o.writable {
 			wanted = append(wanted, o.followers...)
 		}
 	}

@@ -93,7 +93,7 @@ func (v *Volume) checkSoon(ctx *runtime.Context) {
 func (v *Volume) onCheck(ctx *runtime.Context) {
 	v.checking = false
 	switch {
-	case v.stopped != "" && !v.full:
+	case v.stopped != "":
 	case v.diskOverdue(ctx):
 		v.fail(ctx, "the disk of "+v.self+" does not answer", v.self)
 		v.acknowledge(ctx, v.upstream, v.stoppedError())
@@ -226,7 +226,7 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 			"the batch at offset %d is missing", v.next))
 		return
 	case v.stopped == "" && m.Offset < v.next:
-		v.stop(ctx, "a batch of the primary overlaps an earlier one", "")
+		v.fail(ctx, "a batch of the primary overlaps an earlier one", "")
 		fallthrough
 	case v.stopped != "":
 		v.acknowledge(ctx, ctx.Sender(), v.stoppedError())

@@ -110,7 +110,7 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 
 // onRestarting stops the volume, because the state of the writes in flight is unknown after a failure. The master then
 // seals it and opens another.
-func (v *Volume) onRestarting(ctx *runtime.Context) { v.stop(ctx, "the volume actor failed", "") }
+func (v *Volume) onRestarting(ctx *runtime.Context) { v.fail(ctx, "the volume actor failed", "") }
 
 func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 	if refusal := v.refuse(m); refusal != nil {
@@ -204,10 +204,10 @@ func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	if m.err == nil && !v.tier.Synced() {
 		v.scheduleLazySync(ctx)
 	}
-	if m.end >= v.maxBytes && v.stopped == "" {
+	if m.end >= v.maxBytes && !v.full {
+		// Appends that were already granted are still accepted. The master seals the volume after them.
 		v.full = true
-		v.stop(ctx, "it is full", "")
-		return
+		ctx.Send(v.worker, &messages.VolumeFilled{Volume: v.id, Generation: v.generation})
 	}
 	v.flush(ctx)
 }
@@ -247,35 +247,27 @@ func (v *Volume) answer(ctx *runtime.Context, b *batch) {
 	}
 }
 
-// stop refuses further appends, fails the queued and in-flight ones, and notifies the master through the worker. If the
-// volume stops because it is full, the batches in flight complete normally.
-func (v *Volume) stop(ctx *runtime.Context, why, suspect string) {
+// fail refuses further appends, fails the queued and in-flight ones, and notifies the master through the worker.
+// The gateways retry them on other volumes.
+func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 	if v.stopped == "" {
 		v.stopped, v.suspect = why, suspect
 		v.shared.diskHangs.Store(v.diskOverdue(ctx)) // also if the primary has noticed the delay first
 		ctx.Send(v.worker, &messages.VolumeStopped{
-			Volume: v.id, Generation: v.generation, Watermark: v.writer.Watermark(), Cause: why, Full: v.full,
+			Volume: v.id, Generation: v.generation, Watermark: v.writer.Watermark(), Cause: why,
 			Node: v.self, Suspect: suspect,
 		})
 	}
 	refused := &batch{items: v.pending, err: v.stoppedError()}
 	v.pending, v.pendingBytes = nil, 0
-	if !v.full {
-		flight := v.flight
-		v.flight = nil
-		for _, b := range flight {
-			b.err = v.stoppedError()
-			v.answer(ctx, b)
-		}
-		v.refuseReplicas(ctx)
+	flight := v.flight
+	v.flight = nil
+	for _, b := range flight {
+		b.err = v.stoppedError()
+		v.answer(ctx, b)
 	}
+	v.refuseReplicas(ctx)
 	v.answer(ctx, refused)
-}
-
-// fail stops the volume and fails its batches in flight, even if it is full. The gateways retry them on other volumes.
-func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
-	v.full = false
-	v.stop(ctx, why, suspect)
 }
 
 // toDisk records the start of a disk operation and schedules the timeout check.
@@ -289,7 +281,7 @@ func (v *Volume) stopForDisk(ctx *runtime.Context, err error) {
 	if vfs.IsDiskFailure(err) {
 		v.shared.diskFailed.Store(true)
 	}
-	v.stop(ctx, "the disk of "+v.self+" failed: "+err.Error(), v.self)
+	v.fail(ctx, "the disk of "+v.self+" failed: "+err.Error(), v.self)
 }
 
 // scheduleLazySync schedules a sync, which bounds how much data of an unsynced tier a power loss can destroy.

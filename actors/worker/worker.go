@@ -128,6 +128,8 @@ func (w *Worker) Receive(ctx *runtime.Context, msg any) {
 		w.onOpened(ctx, m)
 	case *volumeFenced:
 		w.onFenced(ctx, m)
+	case *messages.VolumeFilled:
+		w.onVolumeFilled(ctx, m)
 	case *messages.VolumeStopped:
 		w.onVolumeStopped(ctx, m)
 	case *actor.Terminated:
@@ -268,7 +270,7 @@ func (w *Worker) onFenced(ctx *runtime.Context, m *volumeFenced) {
 
 func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) {
 	if o := w.open[m.Volume]; o != nil && o.generation == m.Generation {
-		o.writable, o.full, o.suspect = false, m.Full, m.Suspect
+		o.writable, o.suspect = false, m.Suspect
 		switch {
 		case o.shared.diskHangs.Load():
 			w.diskHangs(ctx)
@@ -277,9 +279,7 @@ func (w *Worker) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 		}
 	}
 	w.reconcilePipelines(ctx)
-	if !m.Full {
-		// Not a warning: another volume takes its place, and any underlying failure is logged separately.
-		ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
-	}
+	// Not a warning: another volume takes its place, and any underlying failure is logged separately.
+	ctx.Log().Info("a volume stopped taking appends", "volume", m.Volume, "cause", m.Cause)
 	ctx.Send(w.master, m)
 }

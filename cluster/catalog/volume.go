@@ -86,6 +86,7 @@ func (c *Catalog) createVolume(e entry, create *messages.CreateVolume) *messages
 		State:      messages.VolumeState_OPEN,
 		Generation: 1,
 		Decision:   create.Decision,
+		Large:      create.Large,
 		CreatedAt:  e.index,
 	}
 	if single {

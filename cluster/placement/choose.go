@@ -5,12 +5,17 @@ import (
 	"slices"
 )
 
+// LargeWriteBytes is the size above which a file or a group of a batch goes to a volume for large writes. A volume
+// replicates in offset order, so small writes would wait behind it.
+const LargeWriteBytes = 256 << 10
+
 // Open is one volume that takes appends, as the master sees it.
 type Open struct {
 	Volume      uint64
 	Outstanding int64 // bytes granted and not yet committed or given up
 	End         int64 // bytes in the file, grants included
 	Reserve     bool  // it takes writes only while the others cannot
+	Large       bool  // it takes only large writes
 }
 
 // Choose returns the index in open of the volume for the next write. Reserve volumes come last. It prefers the fewest

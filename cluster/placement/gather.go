@@ -12,7 +12,7 @@ const (
 
 // Gather returns the index in open of volume, the current target of small writes. ok is false if the write would exceed
 // GatherBytes or there is no pending fsync to share; the caller then uses Choose. Small writes to one volume share an
-// fsync, so one busy volume is faster than two half-busy ones. Large writes are faster when spread.
+// fsync, so one busy volume is faster than two half-busy ones.
 func Gather(open []Open, volume uint64, bytes int64, avoid []uint64) (index int, ok bool) {
 	i, ok := Together(open, volume, avoid)
 	return i, ok && open[i].Outstanding > 0 && open[i].Outstanding+bytes <= GatherBytes

@@ -109,6 +109,12 @@ func (p *planner) pick(t model.Tier, lead string, lasting bool, without ...strin
 		}
 		workers = append(workers, w)
 	}
+	return p.pickFrom(workers, t, lead, lasting)
+}
+
+func (p *planner) pickFrom(
+	workers []placement.Worker, t model.Tier, lead string, lasting bool,
+) ([]string, []placement.Evaluation) {
 	return placement.Pick(placement.Request{
 		Tier: t, Copies: p.wanted(t), Least: p.minCopies(t), First: lead, Stable: lasting,
 	}, workers, p.in.Ranking)

@@ -42,6 +42,7 @@ func (p *planner) follow() {
 		if plans[t] != nil {
 			p.fill(t, plans[t])
 		}
+		p.routeLarge(t, plans[t])
 	}
 }
 
@@ -197,11 +198,20 @@ func (p *planner) create(t model.Tier, lead string, best place) bool {
 		// Load or latency, which will have changed in a moment, made the difference.
 		members, judged = p.pick(t, lead, true)
 	}
-	if len(members) == 0 || p.whyMove(t, members, best) != "" {
+	if len(members) == 0 || p.whyMove(t, members, best) != "" || p.premature(t, members) {
 		return false
 	}
 	p.created(t, members, judged)
 	return true
+}
+
+// premature reports whether a volume on members would lack a copy only because a report is late: a volume with more
+// copies still takes writes, and its silent follower has not failed.
+func (p *planner) premature(t model.Tier, members []string) bool {
+	late := func(node string) bool { return !p.byNode[node].Reached && !outOfOrder(*p.byNode[node]) }
+	return slices.ContainsFunc(p.usable, func(u Usable) bool {
+		return u.Tier == t && min(len(u.Replicas), p.wanted(t)) > len(members) && slices.ContainsFunc(u.Replicas, late)
+	})
 }
 
 func (p *planner) created(t model.Tier, members []string, judged []placement.Evaluation) {

@@ -24,12 +24,14 @@ type cluster struct {
 	next    uint64
 	causes  map[model.Tier][]string // of the seals so far
 	opening map[uint64]bool         // volumes that take no writes yet
+	entries map[model.Tier][]string
+	full    uint64 // the volume that is full
 }
 
 // newCluster reads workers written as "name disk free% dc/rack"; what is left out at the
 // end is 100% and no label.
 func newCluster(workers ...string) *cluster {
-	c := &cluster{next: 1, causes: make(map[model.Tier][]string)}
+	c := &cluster{next: 1, causes: make(map[model.Tier][]string), entries: make(map[model.Tier][]string)}
 	for _, text := range workers {
 		c.join(text)
 	}
@@ -59,14 +61,16 @@ func (c *cluster) plan() ([]volumes.Usable, []volumes.Action) {
 		for _, row := range c.rows {
 			for _, m := range row.Members {
 				if m.Node == c.workers[i].Node {
-					c.workers[i].Reports[row.Id] = &messages.VolumeReport{Volume: row.Id, Generation: 1, Writable: true}
+					c.workers[i].Reports[row.Id] = &messages.VolumeReport{
+						Volume: row.Id, Generation: 1, Writable: true, Full: row.Id == c.full,
+					}
 				}
 			}
 		}
 	}
 	usable, actions, _ := volumes.Plan(ranked(volumes.Input{
 		Rows: c.rows, Workers: c.workers, PerTier: 2, ReplicationFactor: 2,
-		Tiers: c.tiers, Single: c.single, Opening: c.opening,
+		Tiers: c.tiers, Single: c.single, Opening: c.opening, Entries: c.entries,
 	}))
 	return usable, actions
 }
@@ -76,7 +80,7 @@ func (c *cluster) apply(actions []volumes.Action) {
 		switch a.Kind {
 		case volumes.Create:
 			row := &messages.VolumeRow{
-				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1,
+				Id: c.next, Tier: uint32(a.Tier), State: messages.VolumeState_OPEN, Generation: 1, Large: a.Large,
 			}
 			for _, node := range a.Replicas {
 				row.Members = append(row.Members, &messages.VolumeMember{Node: node})

@@ -19,6 +19,8 @@ type Action struct {
 	Replicas   []string // Open, Seal: all of the row; Create: the chosen ones
 	Reachable  []string // Seal: members that have a copy and can be fenced
 	Cause      string   // Seal, Create
+	Large      bool     // Create: for large writes
+	Planned    bool     // Seal: the volume works, so its writes in flight finish first
 }
 
 // Kind says what an Action does.
@@ -48,6 +50,10 @@ type Usable struct {
 	// Headroom: clients may write beyond disk.full_used_share, because a worker is out of order and there is no other
 	// place.
 	Headroom bool
+	// Large: it takes only large writes.
+	Large bool
+	// Entries are the nodes whose large writes it takes.
+	Entries []string
 }
 
 // Worker is a node that may hold volumes.
@@ -73,19 +79,24 @@ type Input struct {
 	Ranking           placement.Ranking // from the placement actor
 	// Single has the tiers whose new volumes the licence limits to one copy.
 	Single map[model.Tier]bool
-	// Pending are the members of volumes that are being created at this moment.
-	Pending map[model.Tier][][]string
+	// Pending and PendingLarge are the members of volumes that are being created at this moment.
+	Pending, PendingLarge map[model.Tier][][]string
+	// Entries are the nodes through which large writes have arrived.
+	Entries map[model.Tier][]string
+	// Closing has the causes of the planned seals that were postponed, by volume.
+	Closing map[uint64]string
 }
 
 // Short says why a tier has no volume and will get none now.
 type Short map[model.Tier]string
 
-// Plan returns the usable volumes and the actions still needed, in row order.
+// Plan returns the usable volumes, in each tier those for large writes last, and the actions still needed.
 // Applying the actions and planning again converges to no actions.
 func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	p := planner{
 		in: in, byNode: make(map[string]*Worker, len(in.Workers)), load: make(map[string]int),
 		open: make(map[model.Tier][]*open), short: Short{}, reach: make(map[model.Tier]reach),
+		large: make(map[model.Tier][]*open),
 	}
 	for i := range in.Workers {
 		w := &in.Workers[i]
@@ -97,6 +108,9 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 	for _, t := range model.Tiers {
 		for _, members := range in.Pending[t] {
 			p.open[t] = append(p.open[t], &open{replicas: members})
+		}
+		for _, members := range in.PendingLarge[t] {
+			p.large[t] = append(p.large[t], &open{replicas: members})
 		}
 	}
 	for _, row := range in.Rows {
@@ -116,14 +130,16 @@ func Plan(in Input) (usable []Usable, actions []Action, short Short) {
 type open struct {
 	replicas []string
 	usable   *Usable // nil: it does not take writes yet
+	full     bool
 }
 
 type planner struct {
 	in      Input
 	byNode  map[string]*Worker
-	present int            // workers that have not left
-	load    map[string]int // open volumes that stay, by node
-	open    map[model.Tier][]*open
+	present int                    // workers that have not left
+	load    map[string]int         // open volumes that stay, by node
+	open    map[model.Tier][]*open // the ordinary volumes
+	large   map[model.Tier][]*open // those for large writes
 	usable  []Usable
 	actions []Action
 	short   Short
@@ -132,19 +148,25 @@ type planner struct {
 
 // row judges one open volume.
 func (p *planner) row(row *messages.VolumeRow) {
-	t := model.Tier(row.Tier)
+	t, into := model.Tier(row.Tier), p.open
+	if row.Large {
+		into = p.large
+	}
 	if p.in.Opening[row.Id] {
-		p.open[t] = append(p.open[t], &open{replicas: replicasOf(row)})
+		into[t] = append(into[t], &open{replicas: replicasOf(row)})
 		return
 	}
-	u, ok := p.writable(row)
-	if ok && len(u.Replicas) < p.minCopies(t) {
-		// It was made when there were fewer workers.
-		p.seal(&u, "it has fewer copies than its tier needs")
-		return
-	}
-	if ok {
-		p.open[t] = append(p.open[t], &open{replicas: u.Replicas, usable: &u})
+	if u, ok := p.writable(row); ok {
+		switch full := p.byNode[u.Replicas[0]].Reports[row.Id].Full; {
+		case p.in.Closing[row.Id] != "":
+			p.seal(&u, p.in.Closing[row.Id])
+		case len(u.Replicas) < p.minCopies(t): // it was made when there were fewer workers
+			p.seal(&u, "it has fewer copies than its tier needs")
+		case full && !row.Large:
+			p.seal(&u, causeFull)
+		default:
+			into[t] = append(into[t], &open{replicas: u.Replicas, usable: &u, full: full})
+		}
 		return
 	}
 	a, wait := p.planUnwritable(row)
@@ -152,7 +174,7 @@ func (p *planner) row(row *messages.VolumeRow) {
 		return
 	}
 	if a.Kind == Open || a.Kind == Reopen {
-		p.open[t] = append(p.open[t], &open{replicas: a.Replicas})
+		into[t] = append(into[t], &open{replicas: a.Replicas})
 	}
 	p.actions = append(p.actions, a)
 }
@@ -168,13 +190,14 @@ func replicasOf(row *messages.VolumeRow) (nodes []string) {
 func (p *planner) seal(u *Usable, cause string) {
 	p.actions = append(p.actions, sealed(Action{
 		Volume: u.Volume, Generation: u.Generation, Tier: u.Tier, Replicas: u.Replicas, Reachable: u.Replicas,
+		Planned: true,
 	}, cause))
 }
 
 // writable reports whether every member takes appends. A follower that has not reported in this round is ignored,
 // because the primary watches it.
 func (p *planner) writable(row *messages.VolumeRow) (Usable, bool) {
-	u := Usable{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier)}
+	u := Usable{Volume: row.Id, Generation: row.Generation, Tier: model.Tier(row.Tier), Large: row.Large}
 	for i, m := range row.Members {
 		u.Replicas = append(u.Replicas, m.Node)
 		w := p.byNode[m.Node]
@@ -243,8 +266,6 @@ func sealed(a Action, cause string) Action {
 func causeOf(a Action, reports []*messages.VolumeReport, reached int) string {
 	for _, r := range reports {
 		switch {
-		case r.Full:
-			return causeFull
 		case r.Damage != "":
 			return r.Damage
 		case r.Suspect != "":
@@ -283,8 +304,6 @@ func (p *planner) planSingleReplica(
 		return sealed(a, r.Damage), false
 	case r.Generation > row.Generation:
 		return sealed(a, "the worker's file is of a generation the catalog does not know"), false
-	case r.Full:
-		return sealed(a, causeFull), false
 	case r.Stopped:
 		return sealed(a, "its disk or its actor failed"), false
 	case r.Fenced:

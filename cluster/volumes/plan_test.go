@@ -40,6 +40,8 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 		}
 		return a
 	}
+	planned := seal(true)
+	planned.Planned, planned.Start = true, 0
 	open := volumes.Action{Kind: volumes.Open, Tier: 1, Volume: 7, Generation: 3, Start: 100, Replicas: []string{"n-1"}}
 	reopen := func(end uint64) volumes.Action {
 		return volumes.Action{
@@ -68,8 +70,8 @@ func TestPlan_JudgesAnOpenVolumeByRowAndReport(t *testing.T) {
 			report(func(r *messages.VolumeReport) { r.End = 300 }), false, reopen(300)},
 		{"stopped in this life: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped = true }),
 			false, seal(true)},
-		{"full: sealed", row(), report(func(r *messages.VolumeReport) { r.Stopped, r.Full = true, true }),
-			false, seal(true)},
+		{"full: sealed", row(), report(func(r *messages.VolumeReport) { r.Writable, r.Full = true, true }),
+			false, planned},
 		{"fenced, seal not logged: finished", row(), report(func(r *messages.VolumeReport) { r.Fenced = true }),
 			false, seal(true)},
 		{"generation logged but never opened: opened now", row(),

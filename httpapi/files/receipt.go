@@ -43,10 +43,9 @@ func (r *Receipt) copiesWanted() uint32 {
 	return cmp.Or(r.wanted, CopiesWanted(model.Tier(r.row.Tier), r.factor))
 }
 
-// replica is one worker's copy of a file. For a file in several volumes, durable and inSync must hold in each.
+// replica is what one worker holds of a file. durable and inSync must hold in each of that worker's volumes.
 type replica struct {
 	worker          string
-	volumes         int
 	durable, inSync bool
 }
 
@@ -76,23 +75,17 @@ func replicas(volumes []*messages.VolumeRow) (copies []replica, durable uint32) 
 			durable = durableHere
 		}
 	}
-	for i := range copies {
-		if copies[i].volumes < len(volumes) {
-			copies[i].durable, copies[i].inSync = false, false
-		}
-	}
 	return copies, durable
 }
 
 func addReplica(copies []replica, worker string, durable, inSync bool) []replica {
 	for i := range copies {
 		if r := &copies[i]; r.worker == worker {
-			r.volumes++
 			r.durable, r.inSync = r.durable && durable, r.inSync && inSync
 			return copies
 		}
 	}
-	return append(copies, replica{worker, 1, durable, inSync})
+	return append(copies, replica{worker, durable, inSync})
 }
 
 // Append appends the receipt in the form of docs/api.md "Files".

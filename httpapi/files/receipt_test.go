@@ -25,16 +25,19 @@ func TestReceipt_CountsACopyAsDurableOnlyWhereItsVolumesSaySo(t *testing.T) {
 		copies  []replica
 	}{
 		{"tier 1 open: every member has fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b")}, 2,
-			[]replica{{"a", 1, true, true}, {"b", 1, true, true}}},
+			[]replica{{"a", true, true}, {"b", true, true}}},
 		{"tier 2 open: only the primary is known", []*messages.VolumeRow{fixtures.OpenVolume(1, 2, "a", "b")}, 1,
-			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+			[]replica{{"a", true, true}, {"b", false, false}}},
 		{"tier 3 open: there, not fsynced", []*messages.VolumeRow{fixtures.OpenVolume(1, 3, "a")}, 0,
-			[]replica{{"a", 1, false, true}}},
+			[]replica{{"a", false, true}}},
 		{"sealed: what is verified", []*messages.VolumeRow{sealed(2, true, false)}, 1,
-			[]replica{{"a", 1, true, true}, {"b", 1, false, false}}},
+			[]replica{{"a", true, true}, {"b", false, false}}},
 		{"two volumes on different workers",
 			[]*messages.VolumeRow{fixtures.OpenVolume(1, 1, "a", "b"), fixtures.OpenVolume(2, 1, "a")}, 1,
-			[]replica{{"a", 2, true, true}, {"b", 1, false, false}}},
+			[]replica{{"a", true, true}, {"b", true, true}}},
+		{"a worker that lacks one of its volumes",
+			[]*messages.VolumeRow{fixtures.OpenVolume(2, 1, "a", "b"), sealed(1, true, false)}, 1,
+			[]replica{{"a", true, true}, {"b", false, false}}},
 		{"no volume: an empty file", nil, 0, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

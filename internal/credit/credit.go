@@ -54,6 +54,9 @@ func (c *Credit) Try(owner string, p Part, bytes int64) (from Part, ok bool) {
 	return p, false
 }
 
+// Has reports whether the owner could take bytes of the shared part without waiting.
+func (c *Credit) Has(owner string, bytes int64) bool { return c.parts[Shared].Has(owner, bytes) }
+
 // Wait takes bytes of the part p as soon as the owner may. It returns an error if ctx ends before.
 func (c *Credit) Wait(ctx context.Context, owner string, p Part, bytes int64) error {
 	return c.parts[p].Wait(ctx, owner, bytes)

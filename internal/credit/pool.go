@@ -44,6 +44,13 @@ func (p *Pool) Try(owner string, n int64) bool {
 	return len(p.waiting[owner]) == 0 && p.take(owner, n)
 }
 
+// Has reports whether Try would succeed.
+func (p *Pool) Has(owner string, n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.waiting[owner]) == 0 && Allows(p.held[owner], n, p.free)
+}
+
 // Wait takes n as soon as the owner may. It returns an error if ctx ends before.
 func (p *Pool) Wait(ctx context.Context, owner string, n int64) error {
 	w := &waiter{n: n, granted: make(chan struct{})}

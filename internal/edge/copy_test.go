@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +20,7 @@ import (
 // outdated is a gateway whose node was cut off: it knows /a, which was deleted since.
 // Questions that wait for a master are answered by the truth.
 type outdated struct {
+	mu    sync.Mutex
 	wrote []proto.Message
 	// replaced is how often the source is found at another version when the copy commits.
 	replaced int
@@ -27,6 +29,8 @@ type outdated struct {
 }
 
 func (o *outdated) Ask(_ context.Context, _ *actor.PID, msg messages.Headed) (proto.Message, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
 	row := &messages.FileRow{Version: 5, Tier: 1}
 	missing := &messages.Error{Code: string(model.CodeNotFound)}
 	truth := msg.GetHeader().GetCheckedOnly()
@@ -149,10 +153,10 @@ func TestPut_APartThatIsStillOnItsWayIsNotWrittenOver(t *testing.T) {
 		})
 		require.NoError(t, err)
 	}
-	require.Len(t, o.wrote, 8)
+	require.Len(t, o.wrote, 4*6)
 	for i, m := range o.wrote {
 		sent := m.(*messages.UploadPart).Body
-		assert.Equal(t, len(sent), bytes.Count(sent, []byte{"aabbccdd"[i]}), "part %d", i)
+		assert.Equal(t, len(sent), bytes.Count(sent, []byte{"abcd"[i/6]}), "part %d", i)
 	}
 }
 

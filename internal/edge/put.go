@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"maps"
-	"sync"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
@@ -79,11 +79,14 @@ type putting struct {
 	crc    uint32
 	size   int64
 
-	upload   uint64
-	uploads  bool // an upload was opened
-	parts    uint64
-	inFlight chan error // outcome of the part that is being stored, or nil
-	finished bool
+	upload      uint64
+	uploads     bool // an upload was opened
+	parts       uint64
+	flight      []*part // oldest first
+	flightBytes int
+	hashed      chan struct{} // of the newest part, or nil
+	activeAt    time.Time     // when the gateway last heard of the upload
+	finished    bool
 }
 
 func (p *putting) owner() string { return cmp.Or(p.req.MemoryOwner, p.req.Tenant) }
@@ -101,7 +104,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		first = 0
 	}
 	// The client may send less than it declared, or slowly: begin with a small buffer.
-	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(first, 1)); err != nil {
+	if p.buf, err = p.client.buffer(ctx, p.owner(), p.from, min(first, headClass)); err != nil {
 		return err
 	}
 	for {
@@ -109,12 +112,12 @@ func (p *putting) read(ctx context.Context) (err error) {
 			if p.req.Size >= 0 && p.size == p.req.Size {
 				return p.expectEnd()
 			}
-			var grown bool
-			if p.buf, grown = p.client.credit.grow(p.buf); !grown {
-				if err := p.flush(ctx); err != nil {
-					return err
-				}
+			if err := p.makeRoom(ctx); err != nil {
+				return err
 			}
+		}
+		if err := p.renew(ctx); err != nil {
+			return err
 		}
 		at := len(p.buf.data)
 		n, err := p.req.Body.Read(p.buf.data[at:cap(p.buf.data)])
@@ -176,69 +179,6 @@ func bodyError(err error) error {
 	return model.Errorf(model.CodeInvalidArgument, "read body", "the body could not be read: %w", err)
 }
 
-// flush sends the buffer as the next part and gets a new one.
-func (p *putting) flush(ctx context.Context) error {
-	if !p.uploads {
-		if err := p.open(ctx); err != nil {
-			return err
-		}
-	}
-	if err := p.await(); err != nil {
-		return err
-	}
-	p.sendPart(ctx)
-	var err error
-	// This wait ends, because parts in flight return their credit when they are durable. A body in several parts is a
-	// large one, whatever length was declared.
-	p.buf, err = p.client.credit.acquire(ctx, p.owner(), credit.Shared, classFor(min(p.remaining(), 64<<10)))
-	return err
-}
-
-// open begins an upload. Without a master it waits for one.
-func (p *putting) open(ctx context.Context) error {
-	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
-		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
-	if err == nil {
-		p.upload, p.uploads = r.Upload, true
-	}
-	return err
-}
-
-func (p *putting) remaining() int64 {
-	if p.req.Size < 0 {
-		return model.MaxExtentBytes
-	}
-	return p.req.Size - p.size
-}
-
-// sendPart sends the buffer as the next part. Only one part is in flight at a time, so parts arrive in order.
-func (p *putting) sendPart(ctx context.Context) {
-	buf, outcome := p.buf, make(chan error, 1)
-	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
-	p.buf, p.inFlight = nil, outcome
-	p.parts++
-	go func() {
-		var digest sync.WaitGroup
-		if p.req.Digest != nil {
-			digest.Go(func() { p.req.Digest.Write(buf.data) })
-		}
-		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
-		digest.Wait()
-		p.client.credit.finish(buf, err == nil && !r.BodyHeld)
-		outcome <- err
-	}()
-}
-
-// await waits for the part in flight, if there is one.
-func (p *putting) await() error {
-	if p.inFlight == nil {
-		return nil
-	}
-	err := <-p.inFlight
-	p.inFlight = nil
-	return err
-}
-
 // describe completes the attributes once the whole body is read and hashed.
 func (p *putting) describe() {
 	p.file.SizeBytes, p.file.Crc32C = uint64(p.size), p.crc
@@ -276,13 +216,11 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 }
 
 func (p *putting) finishUpload(ctx context.Context) (*messages.PutReply, error) {
-	if err := p.await(); err != nil {
-		return nil, err
-	}
 	if len(p.buf.data) > 0 {
-		p.sendPart(ctx)
+		p.sendPart(ctx, p.client.credit.finish)
+		p.buf = nil
 	}
-	if err := p.await(); err != nil {
+	if err := p.await(0); err != nil {
 		return nil, err
 	}
 	p.describe()
@@ -318,8 +256,6 @@ func (p *putting) close() {
 		p.buf = nil
 	}
 	if p.uploads && !p.finished {
-		drop := &messages.DropUpload{Header: &messages.Header{}, Upload: p.upload}
-		// The gateway would drop the idle upload by itself, only later.
-		_, _ = ask[*messages.MutationReply](context.Background(), p.client, drop)
+		p.drop()
 	}
 }

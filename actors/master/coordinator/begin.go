@@ -232,6 +232,7 @@ func (c *Coordinator) room(
 	ctx *runtime.Context, session uint64, item *messages.BeginItem, given batchVolumes,
 ) *messages.BeginGrant {
 	if item.ReserveOnly {
+		c.requestRoute(ctx, item) // the volume is opened while the first part arrives
 		g := &messages.BeginGrant{Item: item.Item}
 		if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
 			g.Error = messages.FromError(c.noRoom(c.withPins(fmt.Sprintf(

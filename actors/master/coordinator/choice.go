@@ -36,7 +36,7 @@ func (c *Coordinator) choose(
 		return i, true
 	}
 	tier := model.Tier(item.Tier)
-	if g := c.gathers[tier]; now.Sub(g.since) < placement.GatherFor {
+	if g := c.gathers[tier]; item.LargeFrom == "" && now.Sub(g.since) < placement.GatherFor {
 		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), item.Avoid); ok {
 			return i, true
 		}
@@ -49,7 +49,7 @@ func (c *Coordinator) choose(
 		// There are only volumes to avoid. One of them may have been reopened since.
 		i, ok = placement.Choose(open, nil)
 	}
-	if ok {
+	if ok && item.LargeFrom == "" {
 		c.gathers[tier] = gathering{open[i].Volume, now}
 	}
 	return i, ok

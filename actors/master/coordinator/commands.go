@@ -61,7 +61,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		if w.session != 0 {
 			c.repeats.inFlight[w] = c.next
 		}
-		c.arrived(cmd)
+		c.arrived(ctx, cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
 		own.RunningMs = running
@@ -92,9 +92,10 @@ func (c *Coordinator) beforeStart(cmd *messages.Command) bool {
 }
 
 // arrived subtracts the content of a command from the outstanding bytes of its volumes.
-func (c *Coordinator) arrived(cmd *messages.Command) {
+func (c *Coordinator) arrived(ctx *runtime.Context, cmd *messages.Command) {
 	extents := slices.Concat(cmd.GetPutFile().GetExtents(), cmd.GetStageExtents().GetExtents(), cmd.MovedTo())
 	for _, e := range extents {
+		c.volumes.Arrived(ctx, e.GetVolume())
 		for _, tier := range model.Tiers {
 			open := c.usable[tier]
 			for i := range open {

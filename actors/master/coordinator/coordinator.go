@@ -52,6 +52,8 @@ type Coordinator struct {
 	startProposed time.Time
 	hashedAt      uint64 // index of the newest state hash that was logged
 	usable        map[model.Tier][]placement.Open
+	routes        map[route][]uint64  // the usable volumes of each route
+	unrouted      map[route]time.Time // since when writes have waited for a route
 	gathers       map[model.Tier]gathering
 	grants        map[uint64]grant      // by volume
 	awaited       time.Time             // when critical writes began to wait for a volume with more copies
@@ -94,6 +96,7 @@ func New(cfg Config) *Coordinator {
 		repeats: repeats{inFlight: make(map[write]uint64)},
 		usable:  make(map[model.Tier][]placement.Open),
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
+		routes: make(map[route][]uint64), unrouted: make(map[route]time.Time),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
 		network: network.NewMap(),
 	}

@@ -24,7 +24,7 @@ func (c *Coordinator) grant(
 ) *messages.BeginGrant {
 	g := &messages.BeginGrant{Item: item.Item}
 	tier, now := model.Tier(item.Tier), ctx.Now()
-	open, full := c.withRoom(c.usable[tier], item)
+	open, full := c.candidates(item)
 	i, ok := c.choose(now, open, item, given[batchOf(session, item)])
 	switch {
 	case ok && tier == model.TierCritical && c.standby.GetStanding() && !c.standby.GetInContact():
@@ -34,7 +34,11 @@ func (c *Coordinator) grant(
 	case ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))
+	case ok && c.requestRoute(ctx, item):
+		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
+			"a volume for large writes is being opened"))
 	case ok:
+		c.volumes.Granted(open[i].Volume, now)
 		c.take(tier, open[i].Volume, item.Bytes)
 		c.granted(item)
 		if item.Batch != 0 {
@@ -68,7 +72,14 @@ func (c *Coordinator) onExplainPlacement(ctx *runtime.Context, m *messages.Expla
 		e.Usable = append(e.Usable, o.Volume)
 	}
 	slices.Sort(e.Usable)
-	fit, _ := c.withRoom(usable, &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes})
+	item := &messages.BeginItem{Tier: m.Tier, Bytes: m.Bytes}
+	for i, row := range c.Rows {
+		if m.Bytes > placement.LargeWriteBytes && row.State != messages.WorkerState_LEFT &&
+			row.Address == ctx.Sender().GetAddress() {
+			item.LargeFrom = c.Nodes[i]
+		}
+	}
+	fit, _ := c.candidates(item)
 	if i, ok := placement.Choose(fit, nil); ok {
 		e.Chosen = c.grants[fit[i].Volume].replicas
 	}
@@ -86,9 +97,15 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 	}
 	clear(c.usable)
 	clear(c.grants)
+	clear(c.routes)
 	for _, u := range usable {
+		for _, entry := range u.Entries {
+			r := route{u.Tier, entry}
+			c.routes[r] = append(c.routes[r], u.Volume)
+			delete(c.unrouted, r)
+		}
 		c.usable[u.Tier] = append(c.usable[u.Tier], placement.Open{
-			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve,
+			Volume: u.Volume, Outstanding: load[u.Volume], End: int64(u.End), Reserve: u.Reserve, Large: u.Large,
 		})
 		c.grants[u.Volume] = grant{
 			generation: u.Generation, replicas: u.Replicas, replacementPending: u.ReplacementPending,
@@ -101,6 +118,9 @@ func (c *Coordinator) SetUsable(usable []rules.Usable, short map[model.Tier]stri
 func (c *Coordinator) Withdraw(volume uint64) {
 	for _, tier := range model.Tiers {
 		c.usable[tier] = slices.DeleteFunc(c.usable[tier], func(o placement.Open) bool { return o.Volume == volume })
+	}
+	for r, volumes := range c.routes {
+		c.routes[r] = slices.DeleteFunc(volumes, func(v uint64) bool { return v == volume })
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 var (
 	// maxQuotaLookups bounds the writes of one lookup in the catalog.
 	maxQuotaLookups = runtime.NewKnob("coordinator.maxQuotaLookups", 1024, 1)
+	// routeTimeout is how long large writes wait for their own volume before they use the ordinary ones.
+	routeTimeout = runtime.NewKnob("coordinator.routeTimeout", 2*time.Second, 10*time.Millisecond)
 	// quotaLease is how long a reservation lasts without renewal.
 	quotaLease = runtime.NewKnob("coordinator.quotaLease", quota.Lease, time.Millisecond)
 	// usageTimeout bounds the wait for the catalog's answer, which is lost if an actor restarts.

@@ -107,7 +107,7 @@ func (c *Coordinator) withPins(text string) string {
 // whyFull says that the disks have no room for a tier, and what to do.
 func (c *Coordinator) whyFull(tier model.Tier) string {
 	text := "the disks are full " + c.FullUpTo() + "; delete files or add space"
-	if _, full := c.withRoom(c.usable[model.TierCritical], smallWrite(model.TierCritical)); !full && !c.AllFull() &&
+	if _, full := c.candidates(smallWrite(model.TierCritical)); !full && !c.AllFull() &&
 		tier != model.TierCritical {
 		text = fmt.Sprintf("the disks are too full for tier %d, and the rest is kept for more valuable data; "+
 			"delete files, set a lifecycle rule, or add space", tier)
@@ -131,7 +131,7 @@ func (c *Coordinator) fullTier() model.Tier {
 		hasRoom := func(o placement.Open) bool {
 			return c.grants[o.Volume].headroom || !slices.ContainsFunc(c.grants[o.Volume].replicas, nearlyFull)
 		}
-		if len(c.usable[tier]) > 0 && !slices.ContainsFunc(c.usable[tier], hasRoom) && !c.space.GetReclaiming() {
+		if open := c.ordinary(tier); len(open) > 0 && !slices.ContainsFunc(open, hasRoom) && !c.space.GetReclaiming() {
 			return tier
 		}
 	}

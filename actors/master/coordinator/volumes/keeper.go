@@ -61,6 +61,10 @@ type Keeper struct {
 	sealed   []uint64             // the volumes that were sealed last
 	// replicaGens has the replica generations of the members of open volumes, as of the newest round.
 	replicaGens map[replicaKey]uint64
+
+	uses    map[uint64]use          // by volume
+	closing map[uint64]string       // as in rules.Input
+	entries map[model.Tier][]string // as in rules.Input; sorted
 }
 
 // New makes the keeper of one master. It shares the view of the workers with its host.
@@ -68,7 +72,8 @@ func New(cfg Config, view *workers.View, host Host) *Keeper {
 	return &Keeper{
 		View: view, cfg: cfg, host: host, fresh: make(map[uint64]bool), contacts: make(map[string]*contact),
 		creating: make(map[model.Tier]map[uint64]*creation), steps: make(map[uint64]*step),
-		finished: make(map[uint64]ended),
+		finished: make(map[uint64]ended), uses: make(map[uint64]use), closing: make(map[uint64]string),
+		entries: make(map[model.Tier][]string),
 	}
 }
 
@@ -93,6 +98,10 @@ func (k *Keeper) Receive(ctx *runtime.Context, msg any) {
 		k.onFenced(ctx, m)
 	case stepDue:
 		k.onStepDue(ctx, m)
+	case *messages.VolumeFilled:
+		k.Reconcile(ctx)
+	case *messages.VolumesInUse:
+		k.onVolumesInUse(ctx, m)
 	case *messages.VolumeStopped:
 		k.onVolumeStopped(ctx, m)
 	}

@@ -10,6 +10,8 @@ var (
 	// reclaimAfter is how long an open volume must have been worth compacting before it is sealed, unless a disk is
 	// short of space. It limits how many volumes a stream of overwrites goes through.
 	reclaimAfter = runtime.NewKnob("volumes.reclaimAfter", 20*time.Second, time.Second)
+	// useLease is how long a planned seal waits for a granted write that no gateway reports.
+	useLease = runtime.NewKnob("volumes.useLease", 3*time.Second, time.Second)
 	// actionTimeout bounds the wait for one step; repeating a step is harmless.
 	actionTimeout = runtime.NewKnob("volumes.actionTimeout", 10*time.Second, 500*time.Millisecond)
 	// reportTimeout is how long a round waits for workers without any progress.

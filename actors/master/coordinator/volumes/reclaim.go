@@ -18,7 +18,7 @@ func (k *Keeper) reclaim(ctx *runtime.Context, r, before *round) {
 	for _, row := range r.rows {
 		end, disk, pressure := row.CommittedEnd, uint64(0), compaction.Roomy
 		for _, m := range row.Members {
-			if before != nil {
+			if before != nil && k.uses[row.Id].writes == 0 { // on a full link, a write is in flight for many rounds
 				end = max(end, before.reports[m.Node][row.Id].GetEnd())
 			}
 			if s := k.Space[m.Node]; s != nil {
@@ -56,7 +56,7 @@ func (k *Keeper) sealOpen(ctx *runtime.Context, r *round, row *messages.VolumeRo
 	if k.steps[row.Id] != nil {
 		return
 	}
-	a := &rules.Action{Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Cause: cause}
+	a := &rules.Action{Kind: rules.Seal, Volume: row.Id, Generation: row.Generation, Cause: cause, Planned: true}
 	for _, m := range row.Members {
 		a.Replicas = append(a.Replicas, m.Node)
 		if r.reports[m.Node][row.Id] != nil {

@@ -164,10 +164,12 @@ func (k *Keeper) finishRound(ctx *runtime.Context, scores *messages.ScoreWorkers
 		workers[i].Worker = placement.WorkerOf(node, k.Rows[i], scores.Workers[node], k.Cluster)
 		workers[i].Reports, workers[i].CutFrom = r.reports[node], k.Cuts[node]
 	}
+	k.expireUses(ctx, r)
 	usable, actions, short := rules.Plan(rules.Input{
 		Rows: r.rows, Workers: workers, Fresh: k.fresh, Opening: k.opening(ctx, r), PerTier: k.cfg.PerTier,
 		ReplicationFactor: int(k.Cluster.GetReplicationFactor()), Tiers: k.Cluster.GetTiers(),
-		Pending: k.pendingVolumes(ctx, r), Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
+		Pending: k.pendingVolumes(ctx, r, false), PendingLarge: k.pendingVolumes(ctx, r, true),
+		Entries: k.entries, Closing: k.closing, Single: license.Of(k.Cluster.GetLicense()).SingleCopyTiers(),
 		Ranking: placement.RankingOf(scores.Rankings),
 	})
 	before := k.last
@@ -206,13 +208,14 @@ func (k *Keeper) opening(ctx *runtime.Context, r *round) map[uint64]bool {
 type creation struct {
 	since    time.Time
 	replicas []string
+	large    bool
 	volume   uint64 // its id; 0: it is not created yet
 	round    uint64 // number of the round in which it was created
 }
 
 // pendingVolumes returns the members of each volume that is being created, or was created after this round had read the
 // catalog.
-func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round) map[model.Tier][][]string {
+func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round, large bool) map[model.Tier][][]string {
 	out := make(map[model.Tier][][]string)
 	for _, tier := range model.Tiers {
 		creating := k.creating[tier]
@@ -223,7 +226,9 @@ func (k *Keeper) pendingVolumes(ctx *runtime.Context, r *round) map[model.Tier][
 				delete(creating, number)
 				continue
 			}
-			out[tier] = append(out[tier], v.replicas)
+			if v.large == large {
+				out[tier] = append(out[tier], v.replicas)
+			}
 		}
 	}
 	return out

@@ -45,7 +45,7 @@ func TestKeeper_CountsAVolumeThatIsBeingCreatedUntilARoundCanSeeIt(t *testing.T)
 				}
 				k := New(Config{}, workers.NewView(), nil)
 				k.creating[model.TierImportant] = map[uint64]*creation{1: &v}
-				coming := k.pendingVolumes(ctx, &round{number: number, rows: c.rows})
+				coming := k.pendingVolumes(ctx, &round{number: number, rows: c.rows}, false)
 				assert.Equal(t, c.want, len(coming[model.TierImportant]) == 1)
 				ran = true
 			})

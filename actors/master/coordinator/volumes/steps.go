@@ -20,6 +20,8 @@ type step struct {
 	primary bool      // opening: the followers are open, and the primary has its order
 	fenced  []*messages.FenceVolumeReply
 	logging bool // sealing: the command was proposed
+
+	followers []string // sealing: those that are fenced after the primary
 }
 
 // stepRequest marks the request number of a step's orders, whose other bits are the volume. Rounds use their number.
@@ -42,6 +44,9 @@ func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 		}
 		delete(k.steps, a.Volume)
 	}
+	if a.Planned && k.postpone(a) {
+		return
+	}
 	s := &step{action: *a, since: ctx.Now()}
 	k.steps[a.Volume] = s
 	switch a.Kind {
@@ -61,9 +66,9 @@ func (k *Keeper) create(ctx *runtime.Context, a *rules.Action) {
 		k.creating[tier] = make(map[uint64]*creation)
 	}
 	number := ctx.Rand()
-	v := &creation{since: ctx.Now(), replicas: a.Replicas}
+	v := &creation{since: ctx.Now(), replicas: a.Replicas, large: a.Large}
 	k.creating[tier][number] = v
-	cmd := &messages.CreateVolume{Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause}
+	cmd := &messages.CreateVolume{Tier: uint32(tier), Members: a.Replicas, Decision: a.Cause, Large: a.Large}
 	k.host.Propose(ctx, &messages.Command{Kind: &messages.Command_CreateVolume{CreateVolume: cmd}},
 		func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if !propose.TookEffect(ctx, "create volume", o) {
@@ -151,12 +156,28 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 		k.logSeal(ctx, s)
 		return
 	}
-	for _, node := range s.waiting {
+	first := s.waiting
+	if a.Planned { // a primary would take a fenced follower for a failed one
+		first, s.followers = s.waiting[:1], s.waiting[1:]
+	}
+	k.fence(ctx, a, first)
+	ctx.After(fenceTimeout.Get(ctx), stepDue{a.Volume})
+}
+
+// fenceFollowers continues a planned seal after the primary has responded or timed out.
+func (k *Keeper) fenceFollowers(ctx *runtime.Context, s *step) {
+	if len(s.followers) > 0 {
+		k.fence(ctx, &s.action, s.followers)
+		s.followers, s.since = nil, ctx.Now()
+	}
+}
+
+func (k *Keeper) fence(ctx *runtime.Context, a *rules.Action, nodes []string) {
+	for _, node := range nodes {
 		ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.WorkerPath), &messages.FenceVolume{
 			Header: k.header(stepRequest | a.Volume), Volume: a.Volume, Generation: a.Generation,
 		})
 	}
-	ctx.After(fenceTimeout.Get(ctx), stepDue{a.Volume})
 }
 
 func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
@@ -169,6 +190,7 @@ func (k *Keeper) onFenced(ctx *runtime.Context, m *messages.FenceVolumeReply) {
 	} else {
 		s.fenced = append(s.fenced, m)
 	}
+	k.fenceFollowers(ctx, s)
 	s.waiting = slices.DeleteFunc(slices.Clone(s.waiting), func(n string) bool { return n == m.Node })
 	if len(s.waiting) == 0 {
 		k.logSeal(ctx, s)
@@ -196,6 +218,9 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 			return
 		}
 		k.logSeal(ctx, s)
+	case len(s.followers) > 0 && age >= fenceTimeout.Get(ctx):
+		k.fenceFollowers(ctx, s)
+		fallthrough
 	default:
 		ctx.After(fenceTimeout.Get(ctx)/4, stepDue{m.volume})
 	}
@@ -229,9 +254,7 @@ func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped
 	if s := k.steps[m.Volume]; s != nil && s.action.Kind == rules.Seal || slices.Contains(k.sealed, m.Volume) {
 		return // expected: a primary whose follower was fenced first takes that for a failure
 	}
-	if !m.Full {
-		k.suspect(ctx, m.Suspect, m.Node, m.Cause)
-	}
+	k.suspect(ctx, m.Suspect, m.Node, m.Cause)
 	k.Reconcile(ctx)
 }
 

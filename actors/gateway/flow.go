@@ -1,0 +1,112 @@
+package gateway
+
+import (
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// flow limits the content that has a grant and is not stored yet. Each tier has one for large writes and one for small
+// writes, because they go to different volumes.
+type flow struct {
+	bytes      int
+	progressAt time.Time        // when a write in flight last advanced
+	batch      uint64           // of the write that entered last; the rest of that batch follows it
+	waiting    map[string][]*op // by tenant, the oldest first; no entry is empty
+	turns      []string         // the tenants in waiting, the next one first
+}
+
+// flowOf returns the flow of a write whose tier is resolved.
+func (g *Gateway) flowOf(o *op) *flow {
+	i := 2 * (int(o.file.Tier) % len(model.Tiers))
+	if o.large {
+		i++
+	}
+	return &g.flows[i]
+}
+
+// enterFlow reports whether o may ask for a volume. If not, o waits in its flow.
+func (g *Gateway) enterFlow(ctx *runtime.Context, o *op) bool {
+	if o.flow != nil || !o.content {
+		return true
+	}
+	f, tenant := g.flowOf(o), o.file.Tenant
+	if len(f.turns) == 0 && f.admit(ctx, o) {
+		return true
+	}
+	if f.waiting == nil {
+		f.waiting = make(map[string][]*op)
+	}
+	if f.waiting[tenant] == nil {
+		f.turns = append(f.turns, tenant)
+	}
+	f.waiting[tenant], o.waitsIn = append(f.waiting[tenant], o), f
+	return false
+}
+
+// admit adds o to the content in flight, and reports whether there was room.
+func (f *flow) admit(ctx *runtime.Context, o *op) bool {
+	if f.bytes >= flowBytes.Get(ctx) && !f.continuesBatch(o) {
+		return false
+	}
+	f.bytes += len(o.body)
+	f.batch, o.flow, o.waitsIn = o.batch, f, nil
+	return true
+}
+
+func (f *flow) continuesBatch(o *op) bool { return o.batch != 0 && o.batch == f.batch }
+
+// leaveFlow frees the room of a write that is stored, was refused, or has ended.
+func (o *op) leaveFlow() {
+	if o.flow != nil {
+		o.flow.bytes -= len(o.body)
+		o.flow = nil
+	}
+}
+
+// admitWaiting moves the writes for which there is room to the Begin queue, and reports whether there were any. Tenants
+// take turns.
+func (g *Gateway) admitWaiting(ctx *runtime.Context) bool {
+	before := len(g.begin)
+	for i := range g.flows {
+		for f := &g.flows[i]; len(f.turns) > 0; {
+			tenant := f.turns[0]
+			o, rest := f.waiting[tenant][0], f.waiting[tenant][1:]
+			if g.ops[o.id] == o {
+				if !f.admit(ctx, o) {
+					break
+				}
+				g.begin = append(g.begin, o)
+			}
+			f.waiting[tenant] = rest
+			if len(rest) == 0 {
+				delete(f.waiting, tenant)
+				f.turns = slices.Delete(f.turns, 0, 1)
+			} else if !f.continuesBatch(rest[0]) {
+				f.turns = append(f.turns[1:], tenant)
+			}
+		}
+	}
+	return len(g.begin) > before
+}
+
+// reportUse tells the master which volumes have slow writes in flight, so that it postpones planned seals.
+func (g *Gateway) reportUse(ctx *runtime.Context) {
+	every := reportUseEvery.Get(ctx)
+	if !g.serving() || g.now.Sub(g.reportedUse) < every {
+		return
+	}
+	g.reportedUse = g.now
+	writes := make(map[uint64]uint32)
+	for _, o := range g.ops {
+		if o.volume != 0 && o.state != committing && g.now.Sub(o.began) >= every {
+			writes[o.volume]++
+		}
+	}
+	if len(writes) > 0 {
+		ctx.Send(g.onMasterNode(ctx, messages.CoordinatorPath), &messages.VolumesInUse{Writes: writes})
+	}
+}

@@ -1,0 +1,75 @@
+package gateway
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// putExtents starts puts of the largest size.
+func (r *writeRig) putExtents(tenant string, n int) {
+	body := make([]byte, model.MaxExtentBytes)
+	for i := range n {
+		f := file(fmt.Sprint("/", i), len(body))
+		f.Tenant = tenant
+		r.send(&messages.Put{Header: &messages.Header{}, File: f, Body: body})
+	}
+	r.world.Run(200 * time.Millisecond)
+}
+
+func TestFlow_LargeWritesWaitForRoomAndDelayNoOthers(t *testing.T) {
+	r := newWriteRig(t)
+	r.mute = true
+	r.putExtents("busy", 6)
+	r.putExtents("other", 1)
+	require.Len(t, r.appends, 4)
+	r.put("/small")
+	require.Len(t, r.appends, 5)
+	for i, tenant := range []string{"busy", "other", "busy"} {
+		r.inject(appended(r.appends[i]))
+		r.world.Run(200 * time.Millisecond)
+		require.Len(t, r.appends, 6+i)
+		assert.Equal(t, tenant, r.appends[5+i].Items[0].Tenant)
+	}
+}
+
+func TestFlow_AWaitingWriteLivesWhileThoseBeforeItProgress(t *testing.T) {
+	r := newWriteRig(t)
+	r.mute = true
+	r.putExtents("busy", 5)
+	for range 10 {
+		for _, m := range r.appends {
+			r.inject(&messages.Progress{Requests: []uint64{m.Header.Request}})
+		}
+		r.world.Run(time.Second)
+	}
+	assert.Empty(t, r.received)
+	r.world.Run(5 * time.Second)
+	assert.Len(t, r.received, 5, "without progress all of them end")
+}
+
+func TestUpload_PartsAreStagedInOrderAndShareTheFirstError(t *testing.T) {
+	r := newWriteRig(t)
+	r.send(&messages.OpenUpload{Header: &messages.Header{}, File: file("/a", 0)})
+	r.world.Run(100 * time.Millisecond)
+	upload := r.received[0].(*messages.OpenUploadReply).Upload
+	for _, part := range []uint64{2, 1, 0} {
+		require.Empty(t, r.commits)
+		r.send(&messages.UploadPart{Header: &messages.Header{}, Upload: upload, Part: part, Body: make([]byte, 1+part)})
+		r.world.Run(100 * time.Millisecond)
+	}
+	require.Len(t, r.appends, 3)
+	r.outcome(r.commits[0], &messages.CommandResult{Id: 5})
+	r.outcome(r.commits[1], refusedWith(model.CodeTooLarge, ""))
+	require.Len(t, r.commits, 2)
+	for i, c := range r.commits {
+		assert.EqualValues(t, 1+i, c.GetStageExtents().Extents[0].BodyBytes)
+	}
+	assert.EqualValues(t, model.CodeTooLarge, r.received[3].(*messages.UploadPartReply).Error.GetCode())
+}

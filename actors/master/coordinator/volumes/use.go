@@ -1,0 +1,76 @@
+package volumes
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	rules "tiercel/cluster/volumes"
+	"tiercel/messages"
+)
+
+// use is what is known about the writes in flight to an open volume. It only delays a planned seal: if it is wrong,
+// the gateways repeat their writes on another volume.
+type use struct {
+	writes int       // granted and not committed
+	at     time.Time // of the last grant, or of a gateway's last report
+}
+
+// Granted notes that a write is on its way to a volume.
+func (k *Keeper) Granted(volume uint64, now time.Time) {
+	k.uses[volume] = use{k.uses[volume].writes + 1, now}
+}
+
+// Arrived notes that the commit of a granted write has arrived.
+func (k *Keeper) Arrived(ctx *runtime.Context, volume uint64) {
+	u, found := k.uses[volume]
+	if u.writes > 1 {
+		k.uses[volume] = use{u.writes - 1, u.at}
+		return
+	}
+	delete(k.uses, volume)
+	if found && k.closing[volume] != "" {
+		k.Reconcile(ctx)
+	}
+}
+
+// onVolumesInUse renews the leases of volumes. The writes may have been granted by an earlier master.
+func (k *Keeper) onVolumesInUse(ctx *runtime.Context, m *messages.VolumesInUse) {
+	for volume, writes := range m.Writes {
+		k.uses[volume] = use{max(k.uses[volume].writes, int(writes)), ctx.Now()}
+	}
+}
+
+// postpone reports whether a planned seal must wait for writes in flight, or for a follower that lags. If so, the
+// volume gets no more grants, and the next round plans the seal again.
+func (k *Keeper) postpone(a *rules.Action) bool {
+	_, busy := k.uses[a.Volume]
+	for _, node := range a.Replicas[1:] {
+		r := k.last.reports[node][a.Volume]
+		busy = busy || r != nil && r.End != k.last.reports[a.Replicas[0]][a.Volume].GetEnd()
+	}
+	if busy && k.closing[a.Volume] == "" {
+		k.closing[a.Volume], k.again = a.Cause, true // the next round creates its successor, if it has none yet
+		k.host.Withdraw(a.Volume)
+	}
+	return busy
+}
+
+// expireUses forgets the writes that no gateway reports any more, and the closing volumes that are sealed.
+func (k *Keeper) expireUses(ctx *runtime.Context, r *round) {
+	oldest := ctx.Now().Add(-useLease.Get(ctx))
+	maps.DeleteFunc(k.uses, func(_ uint64, u use) bool { return u.at.Before(oldest) })
+	maps.DeleteFunc(k.closing, func(volume uint64, _ string) bool {
+		return !slices.ContainsFunc(r.rows, func(row *messages.VolumeRow) bool { return row.Id == volume })
+	})
+}
+
+// AddEntry keeps volumes open for the large writes of a node, for as long as this master serves.
+func (k *Keeper) AddEntry(ctx *runtime.Context, t model.Tier, node string) {
+	if i, found := slices.BinarySearch(k.entries[t], node); !found {
+		k.entries[t] = slices.Insert(k.entries[t], i, node)
+		k.Reconcile(ctx)
+	}
+}

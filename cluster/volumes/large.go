@@ -1,0 +1,156 @@
+package volumes
+
+import (
+	"slices"
+
+	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+const (
+	// maxLarge limits the volumes that a tier has open for large writes.
+	maxLarge = 256
+	// maxPrimaries limits the workers over which the large writes of one entry node are spread.
+	maxPrimaries = 4
+)
+
+// routeLarge assigns volumes to the large writes of each entry node, and creates those that are missing. Where none can
+// be created, the entry node uses the ordinary volumes. plan is nil if the tier has no place for a new volume.
+func (p *planner) routeLarge(t model.Tier, plan *tierPlan) {
+	byPrimary := make(map[string][]*open)
+	for _, o := range p.large[t] {
+		byPrimary[o.replicas[0]] = append(byPrimary[o.replicas[0]], o)
+	}
+	for _, entry := range p.in.Entries[t] {
+		w, served := p.byNode[entry], false
+		for _, primary := range p.primariesFor(w, plan) {
+			volumes := byPrimary[primary]
+			if !slices.ContainsFunc(volumes, func(o *open) bool { return p.whyReplace(t, o, plan) == "" }) {
+				created := p.createLarge(t, primary, volumes, plan)
+				if created == nil {
+					continue
+				}
+				byPrimary[primary] = append(volumes, created)
+			}
+			served = true
+			p.serve(t, entry, volumes, plan)
+		}
+		if !served {
+			p.serveFromOrdinary(t, entry)
+		}
+	}
+	for _, o := range p.large[t] {
+		switch cause := p.whyReplace(t, o, plan); {
+		case o.usable == nil:
+		case cause != "" && len(o.usable.Entries) == 0:
+			p.seal(o.usable, cause)
+		default:
+			p.usable = append(p.usable, *o.usable)
+		}
+	}
+}
+
+// whyReplace returns why a volume for large writes should be sealed, or "" if it should stay.
+func (p *planner) whyReplace(t model.Tier, o *open, plan *tierPlan) (cause string) {
+	if plan != nil {
+		cause = p.whyMove(t, o.replicas, plan.best)
+	}
+	if cause == "" && o.full {
+		return causeFull
+	}
+	return cause
+}
+
+// serve assigns one of a primary's volumes to an entry node. A full one serves until its successor takes writes.
+func (p *planner) serve(t model.Tier, entry string, volumes []*open, plan *tierPlan) {
+	for _, cause := range []string{"", causeFull} {
+		for _, o := range volumes {
+			if o.usable != nil && p.whyReplace(t, o, plan) == cause {
+				o.usable.Entries = append(o.usable.Entries, entry)
+				return
+			}
+		}
+	}
+}
+
+func (p *planner) serveFromOrdinary(t model.Tier, entry string) {
+	for i := range p.usable {
+		if u := &p.usable[i]; u.Tier == t {
+			u.Entries = append(u.Entries, entry)
+		}
+	}
+}
+
+// primariesFor returns the best-scoring workers that are nearest to an entry node: on its host, else in its
+// datacenter, else anywhere.
+func (p *planner) primariesFor(entry *Worker, plan *tierPlan) []string {
+	if plan == nil || entry == nil || !entry.Reached || entry.State >= messages.WorkerState_UNREACHABLE {
+		return nil
+	}
+	var byDistance [3][]string
+	for _, node := range plan.leaders {
+		distance := 2
+		if w := p.byNode[node]; w.Machine() == entry.Machine() {
+			distance = 0
+		} else if w.DC == entry.DC {
+			distance = 1
+		}
+		byDistance[distance] = append(byDistance[distance], node)
+	}
+	for _, nodes := range byDistance {
+		if len(nodes) > 0 {
+			slices.Sort(nodes)
+			from, _ := slices.BinarySearch(nodes, entry.Node) // so that entry nodes use different workers
+			return slices.Concat(nodes[from:], nodes[:from])[:min(len(nodes), maxPrimaries)]
+		}
+	}
+	return nil
+}
+
+// createLarge plans a volume for large writes, which replaces the primary's volumes in old. It returns nil if the
+// volume would not stay, or is premature.
+func (p *planner) createLarge(t model.Tier, primary string, old []*open, plan *tierPlan) *open {
+	if len(old) == 0 && len(p.large[t]) >= maxLarge {
+		return nil
+	}
+	after := primary
+	for _, o := range old {
+		after = o.replicas[len(o.replicas)-1]
+	}
+	members, judged := p.pickFrom(p.inTurn(t, after, plan), t, primary, true)
+	if len(members) == 0 || p.whyMove(t, members, plan.best) != "" || p.premature(t, members) {
+		return nil
+	}
+	for i := range judged {
+		judged[i].Open = p.load[judged[i].Node] // the decision shows the count, not the turn
+	}
+	p.actions = append(p.actions, Action{
+		Kind: Create, Tier: t, Large: true, Replicas: members, Cause: placement.Decision(judged, p.wanted(t)),
+	})
+	created := &open{replicas: members}
+	p.large[t] = append(p.large[t], created)
+	return created
+}
+
+// inTurn returns the workers with Open set to the order in which equal ones become followers: round-robin from the
+// worker after the given one, and those that already follow their share of the volumes last. Equal workers thus receive
+// equal traffic, in whatever order their volumes are created.
+func (p *planner) inTurn(t model.Tier, after string, plan *tierPlan) []placement.Worker {
+	follows := make(map[string]int)
+	for _, o := range p.large[t] {
+		if p.whyReplace(t, o, plan) == "" {
+			for _, node := range o.replicas[1:] {
+				follows[node]++
+			}
+		}
+	}
+	n, share := len(p.in.Workers), max(1, p.wanted(t)-1)
+	first := 1 + slices.IndexFunc(p.in.Workers, func(w Worker) bool { return w.Node == after })
+	workers := make([]placement.Worker, n)
+	for i := range workers {
+		workers[i] = p.within(t, p.in.Workers[(first+i)%n].Worker)
+		workers[i].Open = follows[workers[i].Node]/share*n + i
+	}
+	return workers
+}

@@ -1,0 +1,163 @@
+package edge
+
+import (
+	"context"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// maxFlightBytes limits the parts that one upload has in flight.
+const maxFlightBytes = 3 * model.MaxExtentBytes
+
+// part is a part of an upload that is being stored.
+type part struct {
+	bytes  int
+	hashed chan struct{} // closed when the digest includes it
+	done   chan struct{} // closed when err is set
+	err    error
+}
+
+// partClass returns the class of the buffer for the part that begins at an offset of a body with size bytes (-1 if
+// unknown). Nothing overlaps the arrival of the first part or the sync of the last. So parts begin small and double, up
+// to about a quarter of the body.
+func partClass(size, offset int64) int {
+	switch {
+	case size < 0:
+		return len(classes) - 1
+	case size <= model.MaxExtentBytes:
+		return classFor(size - offset)
+	}
+	return min(max(leastPartClass, classFor(min(offset, size/4))), classFor(size-offset))
+}
+
+// makeRoom replaces a full buffer by a larger one, or else sends it as a part.
+func (p *putting) makeRoom(ctx context.Context) error {
+	class := partClass(p.req.Size, p.size-int64(len(p.buf.data)))
+	if p.buf.class < min(class, leastPartClass) {
+		return p.admit(ctx, min(class, leastPartClass))
+	}
+	if p.buf.class < class {
+		if larger := p.client.credit.spare(p.owner(), class); larger != nil {
+			p.buf = p.client.credit.move(p.buf, larger)
+			return nil
+		}
+	}
+	return p.flush(ctx)
+}
+
+// admit waits for a buffer that holds a part of reasonable size. From then on the upload always keeps a buffer, so it
+// never waits for memory again.
+func (p *putting) admit(ctx context.Context, class int) error {
+	if p.buf.class < headClass { // the length is unknown
+		class = headClass
+		if head := p.client.credit.try(p.owner(), p.from, class); head != nil {
+			p.buf = p.client.credit.move(p.buf, head)
+			return nil
+		}
+	}
+	larger, err := p.client.enlarge(ctx, p.buf, class)
+	if err != nil {
+		return err
+	}
+	p.buf = larger
+	return nil
+}
+
+// renew keeps the gateway from dropping the upload as idle while it waits for memory or its client is slow. It sends
+// what has arrived, or opens the upload again if it has no parts yet.
+func (p *putting) renew(ctx context.Context) error {
+	switch {
+	case !p.uploads || p.client.cfg.Now().Sub(p.activeAt) < p.client.cfg.StepTimeout:
+		return nil
+	case p.parts == 0:
+		p.drop()
+		return p.open(ctx)
+	case len(p.buf.data) == 0 || p.size == p.req.Size:
+		return nil
+	}
+	return p.flush(ctx)
+}
+
+// open begins an upload. Without a master it waits for one.
+func (p *putting) open(ctx context.Context) error {
+	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
+		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
+	if err == nil {
+		p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+	}
+	return err
+}
+
+// drop gives the upload up. The gateway would drop it when it is idle, only later.
+func (p *putting) drop() {
+	drop := &messages.DropUpload{Header: &messages.Header{}, Upload: p.upload}
+	_, _ = ask[*messages.MutationReply](context.Background(), p.client, drop)
+}
+
+// flush sends the buffer as the next part. If memory is plentiful, the upload continues in another buffer. Otherwise it
+// waits until the part is stored, and uses the same buffer again.
+func (p *putting) flush(ctx context.Context) error {
+	if !p.uploads {
+		if err := p.open(ctx); err != nil {
+			return err
+		}
+	}
+	if err := p.await(maxFlightBytes - len(p.buf.data)); err != nil {
+		return err
+	}
+	defer func() { p.activeAt = p.client.cfg.Now() }()
+	if next := p.client.credit.spare(p.owner(), partClass(p.req.Size, p.size)); next != nil {
+		p.sendPart(ctx, p.client.credit.finish)
+		p.buf = next
+		return nil
+	}
+	<-p.sendPart(ctx, p.client.credit.reuse).done
+	return p.await(0)
+}
+
+// sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
+func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool)) *part {
+	buf, hashedBefore := p.buf, p.hashed
+	sent := &part{bytes: len(buf.data), hashed: make(chan struct{}), done: make(chan struct{})}
+	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
+	p.flight, p.flightBytes, p.hashed = append(p.flight, sent), p.flightBytes+sent.bytes, sent.hashed
+	p.parts++
+	go func() {
+		if hashedBefore != nil {
+			<-hashedBefore
+		}
+		if p.req.Digest != nil {
+			p.req.Digest.Write(buf.data)
+		}
+		close(sent.hashed)
+	}()
+	go func() {
+		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
+		<-sent.hashed
+		then(buf, err == nil && !r.BodyHeld)
+		sent.err = err
+		close(sent.done)
+	}()
+	return sent
+}
+
+// await waits until at most mostBytes are in flight. It returns the error of the first part that has failed.
+func (p *putting) await(mostBytes int) error {
+	for len(p.flight) > 0 {
+		oldest := p.flight[0]
+		select {
+		case <-oldest.done:
+		default:
+			if p.flightBytes <= mostBytes {
+				return nil
+			}
+			<-oldest.done
+		}
+		if oldest.err != nil {
+			return oldest.err
+		}
+		p.flight, p.flightBytes = p.flight[1:], p.flightBytes-oldest.bytes
+	}
+	return nil
+}
