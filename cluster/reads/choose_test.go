@@ -69,3 +69,21 @@ func TestWindow_GrowsWithTheRoundTripAndShrinksWithTheQueue(t *testing.T) {
 	assert.EqualValues(t, MaxWindow, Estimate{Latency: 50 * ms, Base: 50 * ms, Load: MaxWindow / 2}.Window())
 	assert.EqualValues(t, MinWindow, Estimate{Latency: 500 * ms, Base: 5 * ms, Load: MaxWindow}.Window())
 }
+
+func TestPause_HoldsALeaderOnlyForAFollowerThatTheCacheCanServe(t *testing.T) {
+	for name, c := range map[string]struct {
+		follower Position
+		freeRate float64
+		want     time.Duration
+	}{
+		"falling behind":      {Position{At: 980, End: 2000, Rate: 8}, 0, 200 * ms},
+		"close":               {Position{At: 995, End: 2000, Rate: 8}, 0, 0},
+		"too far behind":      {Position{At: 900, End: 2000, Rate: 8}, 0, 0},
+		"its rest fits":       {Position{At: 980, End: 1010, Rate: 8}, 0, 0},
+		"much slower":         {Position{At: 980, End: 2000, Rate: 3}, 0, 0},
+		"slowed down by then": {Position{At: 980, End: 2000, Rate: 8}, 100, 0},
+	} {
+		leader := Position{At: 1000, End: 2000, Rate: 10, FreeRate: c.freeRate}
+		assert.Equal(t, c.want, Pause(leader, c.follower, 1, 80), name)
+	}
+}

@@ -24,8 +24,7 @@ type Reader struct {
 	file       record // the first one
 	start      int64
 	began      time.Time
-	position   reads.Position // with the rate that it had before its first pause
-	paused     bool
+	position   reads.Position
 	ahead      []prefetched
 	aheadBytes int64
 }
@@ -123,17 +122,17 @@ func (r *Reader) Advance(ctx context.Context, offset uint64) {
 	r.releaseUntil(offset)
 	now, step := f.cfg.Env.Now(), int64(offset)-r.position.At
 	r.position.At = int64(offset)
-	if !r.paused {
-		r.position = r.measure(now)
-	}
+	r.position = r.measure(now)
 	var pause time.Duration
 	share := f.cache.limit / int64(len(f.convoys))
 	for _, other := range f.convoys[r.file] {
 		pause = max(pause, reads.Pause(r.position, other.measure(now), step, share))
 	}
+	if pause > 0 && r.position.FreeRate == 0 {
+		r.position.FreeRate = r.position.Rate
+	}
 	f.unlock()
 	if pause > 0 {
-		r.paused = true
 		over := make(chan struct{})
 		f.cfg.Env.After(pause, func() { close(over) })
 		_ = f.cfg.Env.Wait(ctx, over) // the next read returns the error
