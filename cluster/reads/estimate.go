@@ -45,6 +45,15 @@ func (e Estimate) Observe(latency time.Duration, load int64) Estimate {
 	return e
 }
 
+// AfterLoss returns the estimate of a holder whose request was cancelled at this age, because a hedge won. The real
+// latency is unknown. A holder that has answered nothing meanwhile must not look as good as one with a full window.
+func AfterLoss(age time.Duration, load int64, stuck bool) Estimate {
+	if stuck {
+		return Estimate{}.Observe(4*age, load)
+	}
+	return Estimate{}.Observe(2*age, load)
+}
+
 // Window returns the cost that may be in flight: enough to keep the link busy, without a long queue at the holder.
 func (e Estimate) Window() int64 {
 	if !e.Measured() {

@@ -111,7 +111,8 @@ func TestNetwork_ReadsFailOverOrFailWithoutWaitingForEachOther(t *testing.T) {
 			})
 		}
 		all.Wait()
-		assert.Less(t, time.Since(began), 3*(1+5)*time.Second+time.Second)
+		// At each holder and in each pass, a read waits for at most one timeout in the queue and one in flight.
+		assert.Less(t, time.Since(began), 2*3*(1+5)*time.Second)
 	})
 }
 

@@ -214,9 +214,9 @@ func (l *lane) onContent(a *attempt, body []byte) {
 	p, peer, now := a.piece, a.peer, l.now()
 	peer.estimate = peer.estimate.Observe(now.Sub(a.sent), a.load)
 	peer.active, peer.failed, peer.stuck = now, false, false
-	if loser := p.attempts[0]; loser != a { // its latency is unknown; assume that it was half done
-		loser.peer.estimate = reads.Estimate{}.Observe(2*now.Sub(loser.sent), loser.load)
+	if loser := p.attempts[0]; loser != a {
 		loser.peer.stuck = !loser.peer.active.After(a.sent)
+		loser.peer.estimate = reads.AfterLoss(now.Sub(loser.sent), loser.load, loser.peer.stuck)
 	}
 	l.budget = l.budget.Earn(p.cost(), l.largest)
 	l.fetcher.stats.Fetched[a.holder.Distance] += p.bytes()

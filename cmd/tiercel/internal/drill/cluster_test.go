@@ -21,10 +21,13 @@ func cluster(t *testing.T, n int, args ...string) *procs.Cluster {
 	return clusterIn(t, t.TempDir(), n, args...)
 }
 
+// noReadCache is for drills that read files back to verify their copies.
+const noReadCache = "--read-cache=0"
+
 // clusterIn is cluster with the data below dir, where some nodes may have disks already.
 func clusterIn(t *testing.T, dir string, n int, args ...string) *procs.Cluster {
 	t.Helper()
-	args = append([]string{"--heartbeat-interval", "500ms", "--log-level", "info"}, args...)
+	args = append([]string{"--heartbeat-interval", "500ms", "--log-level", "info", noReadCache}, args...)
 	c, err := procs.Start(procs.Options{Binary: build(t), Dir: dir, Nodes: n, Args: args})
 	require.NoError(t, err)
 	t.Cleanup(c.Kill)

@@ -70,7 +70,7 @@ func startHealing(t *testing.T) *healing {
 	t.Helper()
 	c, err := procs.Start(procs.Options{
 		Binary: build(t), Dir: t.TempDir(), Nodes: 6,
-		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info"},
+		Args: []string{"--heartbeat-interval", "500ms", "--log-level", "info", noReadCache},
 		ArgsOf: func(n int) []string {
 			return []string{
 				"--capacity", []string{"3GiB", "4GiB", "6GiB"}[n%3], "--disk-type", []string{"ssd", "hdd"}[n/4],

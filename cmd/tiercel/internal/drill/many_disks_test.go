@@ -43,7 +43,7 @@ func (h *healing) spreadOverHosts(nodes []*procs.Node) {
 // The steps are those of docs/operations/many-disks.md.
 func TestManyDisks_HostsShareNoCopiesOrVotersAndAFailedDiskIsReplaced(t *testing.T) {
 	c, err := procs.Start(procs.Options{
-		Binary: build(t), Dir: t.TempDir(), Nodes: 6, Args: []string{"--heartbeat-interval", "500ms"},
+		Binary: build(t), Dir: t.TempDir(), Nodes: 6, Args: []string{"--heartbeat-interval", "500ms", noReadCache},
 		ArgsOf: func(n int) []string { // tier 3 prefers the only hard disk
 			return []string{"--host", hostOf(n), "--disk-type", []string{"ssd", "hdd"}[n/6]}
 		},
