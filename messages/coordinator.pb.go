@@ -290,9 +290,10 @@ type BeginGrant struct {
 	Volume        uint64                 `protobuf:"varint,3,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	Primary       string                 `protobuf:"bytes,5,opt,name=primary,proto3" json:"primary,omitempty"`
-	Members       []string               `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`    // all that hold it, the primary first
-	Reserved      bool                   `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"` // there is a quota reservation for its write, which must be settled or released
-	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`       // of the item, with reserved
+	Members       []string               `protobuf:"bytes,6,rep,name=members,proto3" json:"members,omitempty"`                          // all that hold it, the primary first
+	Reserved      bool                   `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`                       // there is a quota reservation for its write, which must be settled or released
+	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                             // of the item, with reserved
+	SingleNode    bool                   `protobuf:"varint,9,opt,name=single_node,json=singleNode,proto3" json:"single_node,omitempty"` // with reserve_only: the cluster has one node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -381,6 +382,13 @@ func (x *BeginGrant) GetWrite() uint64 {
 		return x.Write
 	}
 	return 0
+}
+
+func (x *BeginGrant) GetSingleNode() bool {
+	if x != nil {
+		return x.SingleNode
+	}
+	return false
 }
 
 // Gateway -> coordinator: releases the reservations of writes that ended without a command.
@@ -1018,7 +1026,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\n" +
 	"BeginReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
-	"\x06grants\x18\x02 \x03(\v2\x16.tiercel.v1.BeginGrantR\x06grants\"\xe7\x01\n" +
+	"\x06grants\x18\x02 \x03(\v2\x16.tiercel.v1.BeginGrantR\x06grants\"\x88\x02\n" +
 	"\n" +
 	"BeginGrant\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12'\n" +
@@ -1030,7 +1038,9 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\aprimary\x18\x05 \x01(\tR\aprimary\x12\x18\n" +
 	"\amembers\x18\x06 \x03(\tR\amembers\x12\x1a\n" +
 	"\breserved\x18\a \x01(\bR\breserved\x12\x14\n" +
-	"\x05write\x18\b \x01(\x04R\x05write\"@\n" +
+	"\x05write\x18\b \x01(\x04R\x05write\x12\x1f\n" +
+	"\vsingle_node\x18\t \x01(\bR\n" +
+	"singleNode\"@\n" +
 	"\fReleaseQuota\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06writes\x18\x02 \x03(\x04R\x06writes\"\x87\x01\n" +

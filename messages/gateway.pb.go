@@ -422,6 +422,7 @@ type OpenUploadReply struct {
 	Error         *Error                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Upload        uint64                 `protobuf:"varint,3,opt,name=upload,proto3" json:"upload,omitempty"`
 	Tier          uint32                 `protobuf:"varint,4,opt,name=tier,proto3" json:"tier,omitempty"`
+	SingleNode    bool                   `protobuf:"varint,5,opt,name=single_node,json=singleNode,proto3" json:"single_node,omitempty"` // the parts will not cross the network
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -482,6 +483,13 @@ func (x *OpenUploadReply) GetTier() uint32 {
 		return x.Tier
 	}
 	return 0
+}
+
+func (x *OpenUploadReply) GetSingleNode() bool {
+	if x != nil {
+		return x.SingleNode
+	}
+	return false
 }
 
 type UploadPart struct {
@@ -1417,12 +1425,14 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"OpenUpload\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
-	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\"\x92\x01\n" +
+	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\"\xb3\x01\n" +
 	"\x0fOpenUploadReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
 	"\x06upload\x18\x03 \x01(\x04R\x06upload\x12\x12\n" +
-	"\x04tier\x18\x04 \x01(\rR\x04tier\"x\n" +
+	"\x04tier\x18\x04 \x01(\rR\x04tier\x12\x1f\n" +
+	"\vsingle_node\x18\x05 \x01(\bR\n" +
+	"singleNode\"x\n" +
 	"\n" +
 	"UploadPart\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +

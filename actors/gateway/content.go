@@ -149,6 +149,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 			continue
 		}
 		if o.opening {
+			o.upload.singleNode = grant.SingleNode
 			g.finish(ctx, o, nil, nil)
 			continue
 		}

@@ -29,7 +29,8 @@ type upload struct {
 	failed     bool
 	cause      error // of the first part that failed
 
-	reserved bool // the master holds a quota reservation for it
+	reserved   bool // the master holds a quota reservation for it
+	singleNode bool // as in OpenUploadReply
 
 	volumes []*messages.VolumeRow // hold its parts; a member is Verified if it fsynced them all
 }
@@ -96,7 +97,7 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 				u.failed = true // the sweep drops it and releases any reservation
 			}
 			ctx.Send(from, &messages.OpenUploadReply{
-				Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err),
+				Header: messages.ReplyHeader(h), Upload: u.id, Error: messages.FromError(err), SingleNode: u.singleNode,
 			})
 		},
 	}

@@ -24,6 +24,7 @@ func TestStory_WhatAnOldMasterKnowsAloneIsKeptWhenItComesBack(t *testing.T) {
 		p.host = master
 		before := p.putMany("before", 10)
 		p.story.world.Run(time.Second)
+		p.wholeAgain("the first files may be in a volume from before the other nodes joined")
 		lagging := p.story.other(master)
 		forgetful := p.story.other(master, lagging)
 		lagging.turnOff(false)

@@ -81,6 +81,7 @@ type putting struct {
 
 	upload      uint64
 	uploads     bool // an upload was opened
+	singleNode  bool // its parts do not cross the network
 	parts       uint64
 	flight      []*part // oldest first
 	flightBytes int

@@ -18,14 +18,15 @@ type part struct {
 	err    error
 }
 
-// partClass returns the class of the buffer for the part that begins at an offset of a body with size bytes (-1 if
-// unknown). Nothing overlaps the arrival of the first part or the sync of the last. So parts begin small and double, up
-// to about a quarter of the body.
-func partClass(size, offset int64) int {
+// partClass returns the class of the buffer for the part that begins at an offset. The links between nodes are idle
+// while the first part arrives and the last is synced. So parts begin small and double, up to about a quarter of the
+// body.
+func (p *putting) partClass(offset int64) int {
+	size := p.req.Size
 	switch {
 	case size < 0:
 		return len(classes) - 1
-	case size <= model.MaxExtentBytes:
+	case size <= model.MaxExtentBytes || p.singleNode:
 		return classFor(size - offset)
 	}
 	return min(max(leastPartClass, classFor(min(offset, size/4))), classFor(size-offset))
@@ -33,7 +34,7 @@ func partClass(size, offset int64) int {
 
 // makeRoom replaces a full buffer by a larger one, or else sends it as a part.
 func (p *putting) makeRoom(ctx context.Context) error {
-	class := partClass(p.req.Size, p.size-int64(len(p.buf.data)))
+	class := p.partClass(p.size - int64(len(p.buf.data)))
 	if p.buf.class < min(class, leastPartClass) {
 		return p.admit(ctx, min(class, leastPartClass))
 	}
@@ -84,7 +85,7 @@ func (p *putting) open(ctx context.Context) error {
 	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
 		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 	if err == nil {
-		p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+		p.upload, p.uploads, p.singleNode, p.activeAt = r.Upload, true, r.SingleNode, p.client.cfg.Now()
 	}
 	return err
 }
@@ -107,7 +108,7 @@ func (p *putting) flush(ctx context.Context) error {
 		return err
 	}
 	defer func() { p.activeAt = p.client.cfg.Now() }()
-	if next := p.client.credit.spare(p.owner(), partClass(p.req.Size, p.size)); next != nil {
+	if next := p.client.credit.spare(p.owner(), p.partClass(p.size)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
 		return nil

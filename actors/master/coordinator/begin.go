@@ -233,7 +233,7 @@ func (c *Coordinator) room(
 ) *messages.BeginGrant {
 	if item.ReserveOnly {
 		c.requestRoute(ctx, item) // the volume is opened while the first part arrives
-		g := &messages.BeginGrant{Item: item.Item}
+		g := &messages.BeginGrant{Item: item.Item, SingleNode: len(c.Nodes) == 1}
 		if free, known := c.Free(); known && item.WriteBytes > free+c.space.GetFreeableBytes() {
 			g.Error = messages.FromError(c.noRoom(c.withPins(fmt.Sprintf(
 				"the file has %d bytes, and all disks together can take %d; delete files or add space",

@@ -164,7 +164,7 @@ func (k *Keeper) seal(ctx *runtime.Context, s *step) {
 	ctx.After(fenceTimeout.Get(ctx), stepDue{a.Volume})
 }
 
-// fenceFollowers continues a planned seal after the primary has responded or timed out.
+// fenceFollowers continues a planned seal after the primary has stopped or timed out.
 func (k *Keeper) fenceFollowers(ctx *runtime.Context, s *step) {
 	if len(s.followers) > 0 {
 		k.fence(ctx, &s.action, s.followers)
@@ -251,6 +251,9 @@ func (k *Keeper) logSeal(ctx *runtime.Context, s *step) {
 
 func (k *Keeper) onVolumeStopped(ctx *runtime.Context, m *messages.VolumeStopped) {
 	k.host.Withdraw(m.Volume)
+	if s := k.steps[m.Volume]; s != nil {
+		k.fenceFollowers(ctx, s) // now, so that all members compute their digests at the same time
+	}
 	if s := k.steps[m.Volume]; s != nil && s.action.Kind == rules.Seal || slices.Contains(k.sealed, m.Volume) {
 		return // expected: a primary whose follower was fenced first takes that for a failure
 	}
