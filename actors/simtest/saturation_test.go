@@ -126,10 +126,13 @@ func TestSaturationSeeds(t *testing.T) {
 		params := Params{
 			Seed: seed, Nodes: 3 + int(seed%3), Still: true, StoredIndex: usesStoredIndex(seed), Knobs: knobs,
 		}
-		c := newSaturated(t, params, 64<<20)
+		c := newSaturated(t, params, 512<<10<<(seed%7))
 		s, random := c.story, c.story.world.Rand()
 		for _, h := range s.hosts {
 			h.node.SetBandwidth(linkRate << random.IntN(3))
+			if seed%4 == 0 {
+				h.node.SetDiskBandwidth(2 * linkRate)
+			}
 		}
 		entries, largest := 1+random.IntN(len(s.hosts)), 256<<10<<random.IntN(4)
 		for left := 8 << 20; left > 0; {
