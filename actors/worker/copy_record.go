@@ -40,7 +40,7 @@ func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.Cop
 	w.recordBytes += bytes
 	ctx.Request(w.workerOn(ctx, m.Source), &messages.ReadExtent{
 		Header: &messages.Header{Request: number, Background: true}, Extent: m.Extent, To: bytes,
-		WithName: m.Tenant == "",
+		WithName: true,
 	})
 }
 
@@ -62,9 +62,9 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 			model.CodeStaleEpoch, "copy record", "this worker has accepted epoch %v during the read", w.epoch))})
 		return
 	}
-	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Body: r.Body}
+	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body}
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
-		item.Tenant, item.Path, item.Part = r.Tenant, r.Path, r.Part
+		item.Tenant, item.Path = r.Tenant, r.Path
 	}
 	c.read = true
 	c.timer.Start(ctx, recordStepTimeout.Get(ctx), recordDue{number})
