@@ -89,7 +89,7 @@ func (m *Map) Judge(
 			}
 		}
 	}
-	return statusOf(withoutEffects(findings, cuts)), cuts
+	return statusOf(withoutEffects(findings, cuts), nodes, rows), cuts
 }
 
 // counts reports whether a finding is about the network, and not about a worker that is or was down.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tiercel/cluster/names"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 )
@@ -15,12 +16,14 @@ import (
 const maxNamedPairs, maxNamedWorkers = 6, 4
 
 // statusOf counts the pairs of hosts, and names the first ones.
-func statusOf(findings []finding) *messages.NetworkStatus {
+func statusOf(findings []finding, nodes []string, rows []*messages.WorkerRow) *messages.NetworkStatus {
 	if len(findings) == 0 {
 		return nil
 	}
-	cut, slow := pairsOf(findings, messages.PeerProblem_CUT), pairsOf(findings, messages.PeerProblem_SLOW)
-	full := pairsOf(findings, messages.PeerProblem_SATURATED)
+	hostOf := names.HostsOf(nodes, rows).ByNode()
+	cut := pairsOf(findings, hostOf, messages.PeerProblem_CUT)
+	slow := pairsOf(findings, hostOf, messages.PeerProblem_SLOW)
+	full := pairsOf(findings, hostOf, messages.PeerProblem_SATURATED)
 	s := &messages.NetworkStatus{
 		Cut: uint32(len(cut)), Slow: uint32(len(slow)), Saturated: uint32(len(full)), Bottleneck: commonHost(full),
 	}
@@ -34,13 +37,15 @@ func statusOf(findings []finding) *messages.NetworkStatus {
 }
 
 // pairsOf groups the findings of one kind by their hosts.
-func pairsOf(findings []finding, kind messages.PeerProblem_Kind) (pairs []*messages.HostPair) {
+func pairsOf(
+	findings []finding, hostOf map[string]string, kind messages.PeerProblem_Kind,
+) (pairs []*messages.HostPair) {
 	byHosts := make(map[[2]string]*messages.HostPair)
 	for _, f := range findings {
 		if f.Kind != kind {
 			continue
 		}
-		hosts, nodes := [2]string{cmp.Or(f.from.Host, f.node), cmp.Or(f.to.Host, f.Peer)}, [2]string{f.node, f.Peer}
+		hosts, nodes := [2]string{hostOf[f.node], hostOf[f.Peer]}, [2]string{f.node, f.Peer}
 		descending := cmp.Or(cmp.Compare(hosts[0], hosts[1]), cmp.Compare(f.node, f.Peer)) > 0
 		if descending && kind != messages.PeerProblem_SATURATED {
 			slices.Reverse(hosts[:])
