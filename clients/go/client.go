@@ -227,7 +227,7 @@ type call struct {
 // send makes one attempt. The answer's body is open unless err is set; a
 // status of 300 and above becomes an error, except for locations that the call has asked for.
 func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
-	p, began := c.peers.pick(k.route), time.Now()
+	p := c.peers.pick(k.route)
 	if p == nil {
 		s := c.servers.now()
 		return c.sendTo(ctx, k, s.url, cmp.Or(s.http, c.http), c.allowStale)
@@ -237,10 +237,7 @@ func (c *Client) send(ctx context.Context, k *call) (*http.Response, error) {
 		c.peers.release(p)
 		return nil, err
 	}
-	resp.Body = &peerBody{
-		ReadCloser: resp.Body, peers: c.peers, peer: p, route: k.route, size: resp.ContentLength,
-		waited: time.Since(began),
-	}
+	resp.Body = &peerBody{ReadCloser: resp.Body, peers: c.peers, peer: p, route: k.route, size: resp.ContentLength}
 	return resp, nil
 }
 

@@ -253,11 +253,14 @@ func (d *download) copy(parent, ctx context.Context, k *call, body io.Reader) er
 			split = true
 			continue
 		}
-		n, err := d.c.receive(ctx, k, d, body, min(rest, pieceBytes))
+		if d.ranges != nil { // late probes may succeed at any time
+			rest = min(rest, copyBufferBytes)
+		}
+		n, err := d.c.receive(ctx, k, d, body, rest)
 		if err != nil {
 			return err
 		}
-		if n < discoverBytes || d.ranges != nil { // large content without locations cannot be spread
+		if n < discoverBytes { // large content without locations cannot be spread
 			d.c.discover(ctx, n)
 		}
 	}

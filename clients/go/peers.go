@@ -40,7 +40,7 @@ type peer struct {
 	seen      bool    // it has passed a probe
 	up        bool    // it has passed the last probe, and no request has failed since
 	busy      int     // requests in flight
-	rate      float64 // of its latest download, in bytes a second; 0: unknown
+	rate      float64 // of all its downloads as last estimated, in bytes a second; 0: unknown
 	slowUntil time.Time
 }
 

@@ -19,9 +19,10 @@ const (
 	// maxPeerFailures is after how many failed peers a call uses only the server in use.
 	maxPeerFailures = 2
 	// A download leaves its holder after slowAfter if another one is slowFactor times as fast. The slow holder is then
-	// chosen last for slowFor.
+	// chosen last for slowFor. Each move wastes the bytes in flight, so a call makes at most maxMoves.
 	slowAfter  = 500 * time.Millisecond
-	slowFactor = 4
+	slowFactor = 3
+	maxMoves   = 3
 	slowFor    = 30 * time.Second
 )
 
@@ -32,7 +33,8 @@ type route struct {
 
 	last     *peer // of the previous attempt
 	failures int
-	moved    bool // it has left a slow holder, which it does only once
+	moves    int   // away from slow holders
+	faster   *peer // to which the next attempt moves
 }
 
 // spreadBody gives a call a route if its body is large enough.
@@ -103,6 +105,9 @@ func (ps *peers) pick(r *route) (best *peer) {
 		if p == r.last || time.Now().Before(p.slowUntil) {
 			cost = (cost + 2) * slowFactor
 		}
+		if p == r.faster {
+			cost = -1
+		}
 		if best == nil || cost < least {
 			best, least = p, cost
 		}
@@ -110,7 +115,7 @@ func (ps *peers) pick(r *route) (best *peer) {
 	if best != nil {
 		best.busy++
 	}
-	r.last = best
+	r.last, r.faster = best, nil
 	return best
 }
 
@@ -155,7 +160,7 @@ type peerBody struct {
 	peer       *peer
 	route      *route
 	size, read int64
-	waited     time.Duration // for the peer; time between reads belongs to the consumer
+	waited     time.Duration // in Read; other time depends on the master or the consumer
 	released   sync.Once
 }
 
@@ -164,7 +169,8 @@ func (b *peerBody) Read(p []byte) (int, error) {
 	began := time.Now()
 	n, err := b.ReadCloser.Read(p)
 	b.read, b.waited = b.read+int64(n), b.waited+time.Since(began)
-	if len(b.route.holders) > 0 && (b.waited >= slowAfter || b.read == b.size) && b.tooSlow() && err == nil {
+	measurable := b.waited >= slowAfter || b.read == b.size && b.size >= discoverBytes
+	if len(b.route.holders) > 0 && measurable && b.tooSlow() && err == nil {
 		err = errSlow
 	}
 	return n, err
@@ -174,12 +180,21 @@ func (b *peerBody) Read(p []byte) (int, error) {
 func (b *peerBody) tooSlow() bool {
 	b.peers.mu.Lock()
 	defer b.peers.mu.Unlock()
-	b.peer.rate = float64(b.read) / max(b.waited, time.Microsecond).Seconds()
-	faster := func(p *peer) bool { return p.rate > slowFactor*b.peer.rate }
-	if b.route.moved || b.read > b.size/2 || !slices.ContainsFunc(b.peers.candidates(b.route), faster) {
+	rate := float64(b.read) / max(b.waited, time.Microsecond).Seconds()
+	b.peer.rate = rate * float64(b.peer.busy)
+	if b.route.moves == maxMoves || float64(b.size-b.read) <= rate*slowAfter.Seconds() {
 		return false
 	}
-	b.route.moved, b.peer.slowUntil = true, time.Now().Add(slowFor)
+	best := slowFactor * rate
+	for _, p := range b.peers.candidates(b.route) {
+		if share := p.rate / float64(p.busy+1); share > best {
+			best, b.route.faster = share, p
+		}
+	}
+	if b.route.faster == nil {
+		return false
+	}
+	b.route.moves, b.peer.slowUntil = b.route.moves+1, time.Now().Add(slowFor)
 	return true
 }
 

@@ -250,7 +250,7 @@ func TestSpread_ListedAddressesKeepTheSchemeAndAvoidLoopback(t *testing.T) {
 	}
 }
 
-func TestSpread_ASlowHolderIsLeftOnce(t *testing.T) {
+func TestSpread_ASlowHolderIsLeftForAFasterOne(t *testing.T) {
 	ps := newFleet(t, nil).probed(t, Options{}).peers
 	b := &peerBody{
 		peers: ps, peer: ps.all[1], route: &route{holders: []string{"1", "2"}},
@@ -259,7 +259,9 @@ func TestSpread_ASlowHolderIsLeftOnce(t *testing.T) {
 	ps.all[0].rate, ps.all[2].rate = 1000, 30
 	assert.False(t, b.tooSlow(), "only a node without the content is much faster")
 	ps.all[2].rate = 50
-	assert.True(t, b.tooSlow())
+	for range maxMoves {
+		assert.True(t, b.tooSlow())
+	}
 	assert.False(t, b.tooSlow())
 	for range 4 {
 		assert.Equal(t, "2", ps.pick(&route{holders: b.route.holders}).NodeID)

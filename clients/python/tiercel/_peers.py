@@ -23,7 +23,7 @@ MAX_NODES = 64
 RANDOM = random.SystemRandom()
 MAX_FAILURES = 2  # peers that may fail a call before it uses only the given addresses
 BUFFER_BYTES = 96 << 20  # for all pieces and parts that a client transfers in the background
-SLOW_AFTER, SLOW_FACTOR, SLOW_SECONDS = 0.5, 4, 30.0  # see too_slow
+SLOW_AFTER, SLOW_FACTOR, SLOW_SECONDS, MAX_MOVES = 0.5, 3, 30.0, 3  # see too_slow
 
 
 @dataclass(eq=False)
@@ -36,12 +36,16 @@ class Peer:
     seen: bool = False  # it has passed a probe
     up: bool = False  # it has passed the last probe, and no request has failed since
     busy: int = 0  # requests in flight
-    rate: float = 0.0  # of its latest download, in bytes a second
+    rate: float = 0.0  # of all its downloads as last estimated, in bytes a second
     slow_until: float = 0.0
 
     @property
     def id(self) -> str:
         return self.connections.node
+
+    def share(self) -> float:
+        """Returns the rate that one more download can expect."""
+        return self.rate / (self.busy + 1)
 
 
 @dataclass
@@ -52,7 +56,8 @@ class Route:
     small: bool = False  # the content may be small, so it stays with the entry node unless that is busier
     last: Optional[Peer] = None
     failures: int = 0
-    moved: bool = False  # it has left a slow holder, which it does only once
+    moves: int = 0  # away from slow holders
+    faster: Optional[Peer] = None  # to which the next attempt moves
 
 
 def background(work: Callable[..., Any], *args: Any) -> Future[Any]:
@@ -144,12 +149,15 @@ class Peers:
         """Returns the least busy peer for the next attempt, or None for the server in use. The caller releases it."""
 
         def cost(p: Peer) -> float:
+            if p is route.faster:
+                return -1
             # Separate clients must not all choose the same node, even if their programs have the same random seed.
             load = p.busy + (0 if route.small and p.id == self._entry else RANDOM.random())
             return (load + 2) * SLOW_FACTOR if p is route.last or time.monotonic() < p.slow_until else load
 
         with self._lock:
             route.last = min(self._candidates(route), key=cost, default=None) if route.failures < MAX_FAILURES else None
+            route.faster = None
             if route.last:
                 route.last.busy += 1
         return route.last
@@ -168,12 +176,14 @@ class Peers:
     def too_slow(self, route: Route, read: int, size: int, seconds: float) -> bool:
         """Records the rate of a download, and reports whether it should continue on a much faster holder."""
         peer = route.last
-        if not peer or not route.holders or seconds < SLOW_AFTER and read < size:
+        if not peer or not route.holders or seconds < SLOW_AFTER and read < max(size, DISCOVER_BYTES):
             return False
-        peer.rate = read / max(seconds, 1e-6)
-        if route.moved or read > size / 2 or all(p.rate <= SLOW_FACTOR * peer.rate for p in self._candidates(route)):
+        rate = read / max(seconds, 1e-6)
+        peer.rate = rate * peer.busy
+        best = max(self._candidates(route), key=Peer.share, default=peer)
+        if route.moves == MAX_MOVES or size - read <= rate * SLOW_AFTER or best.share() <= SLOW_FACTOR * rate:
             return False
-        route.moved, peer.slow_until = True, time.monotonic() + SLOW_SECONDS
+        route.moves, route.faster, peer.slow_until = route.moves + 1, best, time.monotonic() + SLOW_SECONDS
         return True
 
     def take_buffer(self, size: int) -> bool:

@@ -74,12 +74,14 @@ class Reading:
         self._release = answer.headers.get("X-Storage-Release-Id") or self._release
         backoff = Backoff(self._calls.settings.patience)
         with answer:
-            intact = True
+            intact, step = True, MEASURED_STEP
             while intact and self._at < self._end:
                 rest = self._end - self._at
-                if self._ends and rest > 2 * PIECE_BYTES and self._calls.discover(0):
+                divisible = self._ends and rest > 2 * PIECE_BYTES
+                if divisible and self._calls.discover(0):
                     return self._copy_pieces(answer, write)
-                length = min(rest, PIECE_BYTES) if self._ends else rest
+                length = min(rest, step) if divisible else rest  # late probes may succeed at any time
+                step = min(2 * step, PIECE_BYTES)
                 intact = self._receive(answer, length, self._route, write, backoff) == length
         self._fetch(self._at, self._end, self._route, write)
 

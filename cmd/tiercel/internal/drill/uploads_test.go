@@ -236,7 +236,8 @@ func (w *uploader) killed() {
 		}
 		return r.Context().Err() == nil
 	})
-	put := exec.CommandContext(t.Context(), build(t), "put", dir, "/models/d", "--server", address, "--timeout", "3m")
+	put := exec.CommandContext(t.Context(), build(t), "put", dir, "/models/d", "--server", address, "--timeout", "3m",
+		"--no-spread") // all parts must pass the proxy
 	require.NoError(t, put.Start())
 	require.True(t, procs.Until(procs.Timeout, func() bool {
 		open, listing := w.open(), w.must("GET", "/files?prefix=/models/d/", "")
@@ -252,7 +253,7 @@ func (w *uploader) killed() {
 	var sent func() []string
 	w.base = other.Server()
 	w.base, sent = w.front(func(*http.Request) bool { return true })
-	assert.Regexp(t, `stored 1 file, .* 300 unchanged`, w.run("put", dir, "/models/d"))
+	assert.Regexp(t, `stored 1 file, .* 300 unchanged`, w.run("put", dir, "/models/d", "--no-spread"))
 	assert.Equal(t, []string{"3"}, sent(), "parts of the second run")
 	assert.Empty(t, w.open())
 	assert.Contains(t, w.run("put", dir, "/models/d"), "301 unchanged")
