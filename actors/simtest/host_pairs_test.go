@@ -94,7 +94,10 @@ func TestPairs_ANodeThatIsDownOrReturnsIsInNoPair(t *testing.T) {
 func TestPairs_AFullLinkIsTheBottleneckOfAHealthyCluster(t *testing.T) {
 	p := newPairProbe(t, 3)
 	for _, h := range p.story.hosts {
-		h.tune = func(opt *actors.Options) { opt.MaxVolumeBytes, opt.CapacityBytes = 64<<20, 1<<30 }
+		h.tune = func(opt *actors.Options) {
+			opt.MaxVolumeBytes, opt.CapacityBytes = 64<<20, 1<<30
+			opt.Worker.DiskType = "ssd" // each entry node is a primary, so two hosts send to the narrow one
+		}
 		h.turnOff(false)
 		h.turnOn()
 	}

@@ -33,6 +33,10 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), procs.Timeout)
 	defer cancel()
 	require.NoError(t, c.WaitCopies(ctx, copies))
+	for _, n := range c.Nodes { // opens the volumes for large writes
+		_, err := n.Upload(ctx, "/models/first", 1<<20, func() io.Reader { return loadgen.Content(0, 1<<20) })
+		require.NoError(t, err)
+	}
 	require.NoError(t, network.Limit(megabits))
 	firstTerm, err := c.Term()
 	require.NoError(t, err)
@@ -65,8 +69,8 @@ func TestNetwork_FullLinksCostNoCopyAndNoElection(t *testing.T) {
 	ratio := float64(received) / float64(written)
 	t.Logf("the nodes received %.2f bytes for each byte written", ratio)
 	assert.Greater(t, ratio, float64(copies))
-	// The entry node may not be the primary, and TCP adds up to 10 %.
-	assert.Less(t, ratio, (copies+1)*1.1, "content was sent twice")
+	// TCP's headers, acknowledgements and retransmissions are included.
+	assert.Less(t, ratio, copies*1.15, "content was sent twice, or the entry node was not its primary")
 	require.False(t, t.Failed(), c.Logs(20))
 
 	for i, r := range receipts {
