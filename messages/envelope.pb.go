@@ -478,7 +478,7 @@ func (x *Progress) GetRequests() []uint64 {
 	return nil
 }
 
-// Edge -> local actor: nobody waits for the reply any more.
+// Edge -> local actor, gateway -> primary: nobody waits for the reply any more.
 type Abandon struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Request       uint64                 `protobuf:"varint,1,opt,name=request,proto3" json:"request,omitempty"`

@@ -49,6 +49,7 @@ func (g *Gateway) endTransfer(ctx *runtime.Context, o *op) {
 	if t.waiting--; t.waiting == 0 {
 		if delete(g.transfers, t.request); !t.arrived {
 			ctx.Cancel(t.primary, t.request)
+			ctx.Request(t.primary, &messages.Abandon{Request: t.request})
 		}
 	}
 }

@@ -65,6 +65,27 @@ func TestStory_AnAbandonedWriteStopsItsTransfer(t *testing.T) {
 	assert.Empty(t, c.value(c.files[0]))
 }
 
+func TestStory_APrimaryDropsAbandonedWritesFromItsQueue(t *testing.T) {
+	const size, writes = 8 << 20, 8 // a primary writes 32 MiB ahead of its followers
+	c := newSaturated(t, Params{Seed: 4115, Nodes: 3, Still: true}, 64<<20)
+	ssd := slices.IndexFunc(c.story.hosts, func(h *host) bool { return diskTypes[h.number%3] == "nvme" })
+	replicated := c.count("ReplicateRecords")
+	for range writes {
+		c.write(ssd, model.TierCritical, size)
+		c.story.world.Run(time.Second)
+		c.clients[ssd].send(gatewayPath, &messages.Abandon{Request: c.next})
+	}
+	c.story.world.Run(time.Second)
+	before := *replicated
+	require.Greater(t, before, 2*3*size, "the entry node is not the primary")
+	require.Less(t, before, 2*(writes-1)*size, "no write is queued")
+	for _, h := range c.story.hosts {
+		h.node.SetBandwidth(size)
+	}
+	c.story.world.Run(15 * time.Second)
+	assert.Less(t, *replicated-before, size)
+}
+
 func TestStory_RepairOverFullLinksFetchesEachByteOnce(t *testing.T) {
 	const size = 3 << 20
 	c := newSaturated(t, Params{Seed: 4112, Nodes: 4, Still: true}, 64<<20)

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -93,6 +94,8 @@ func (v *Volume) Receive(ctx *runtime.Context, msg any) {
 		v.onReplicated(ctx, m)
 	case *messages.ReplicateRecordsReply:
 		v.onAcknowledged(ctx, m)
+	case *messages.Abandon:
+		v.onAbandon(ctx, m)
 	case *messages.Progress:
 		v.onPipelineActive(ctx)
 	case checkDue:
@@ -127,6 +130,18 @@ func (v *Volume) onAppend(ctx *runtime.Context, m *messages.AppendRecords) {
 		v.pending = append(v.pending, pendingAppend{from: from, request: request, item: it})
 	}
 	v.flush(ctx)
+}
+
+// onAbandon drops the queued appends of a request. They no longer count against their gateway's limits, so they would
+// pile up in front of other writes.
+func (v *Volume) onAbandon(ctx *runtime.Context, m *messages.Abandon) {
+	v.pending = slices.DeleteFunc(v.pending, func(p pendingAppend) bool {
+		abandoned := p.request == m.Request && p.from.Equal(ctx.Sender())
+		if abandoned {
+			v.pendingBytes -= len(p.item.Body)
+		}
+		return abandoned
+	})
 }
 
 func recordOf(it *messages.AppendItem) volume.Record {
