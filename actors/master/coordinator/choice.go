@@ -78,7 +78,8 @@ func (c *Coordinator) avoid(open []placement.Open, troubled []uint64) []uint64 {
 const (
 	// copiesTimeout is how long a critical write waits for a volume with more copies that is being created.
 	copiesTimeout = time.Second
-	// copiesRest is how long no write waits after that, because the new workers may not be usable.
+	// copiesRest is how long no write waits after that, because the new workers may not be usable. It ends early
+	// when the volumes have gained a copy.
 	copiesRest = time.Minute
 )
 
@@ -88,8 +89,8 @@ func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
 	if !c.grants[volume].replacementPending {
 		return false
 	}
-	if now.Sub(c.awaited) >= copiesRest {
-		c.awaited = now
+	if copies := len(c.grants[volume].replicas); copies > c.awaitedFrom || now.Sub(c.awaited) >= copiesRest {
+		c.awaited, c.awaitedFrom = now, copies
 	}
 	return now.Sub(c.awaited) < copiesTimeout
 }

@@ -57,6 +57,7 @@ type Coordinator struct {
 	gathers       map[model.Tier]gathering
 	grants        map[uint64]grant      // by volume
 	awaited       time.Time             // when critical writes began to wait for a volume with more copies
+	awaitedFrom   int                   // copies that the volumes had then
 	short         map[model.Tier]string // why a tier has too few usable volumes
 	ready         bool
 	reason        string // why it is not ready
