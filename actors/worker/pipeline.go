@@ -187,7 +187,7 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 }
 
 // resend sends a stream again from the offset that the peer expects. It returns false if the pipeline lacks that batch.
-// The peer reports a gap once for each later batch, but must get no batch twice, so only the first report counts.
+// The peer reports a gap once for each later batch, so only the first report counts.
 func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 	i := slices.IndexFunc(p.flight, func(t *transfer) bool { return t.stream == s && t.offset == offset })
 	if i >= 0 && !p.flight[i].resent {

@@ -223,3 +223,22 @@ func TestPipeline_BatchesForAClosedCopyDoNotHoldTheWindow(t *testing.T) {
 	require.True(t, ok, "the append waits for the timeout of another volume")
 	assert.Nil(t, reply.Items[0].Error)
 }
+
+// A connection that was given up may still deliver a batch, which then arrives twice.
+func TestPipeline_ARepeatedBatchDoesNotStopTheCopy(t *testing.T) {
+	r := newPairRig(t, model.TierCritical, time.Second)
+	e := r.write(1).Extent
+	repeat := func(end uint64) {
+		r.follower.send(volumeActor(1), &messages.ReplicateRecords{
+			Header: &messages.Header{}, Volume: 1, Generation: 1, Offset: e.Offset, End: end,
+		})
+		r.world.Run(50 * time.Millisecond)
+	}
+	repeat(endOf(e))
+	next := r.write(1)
+	require.Nil(t, next.Error)
+	r.requireEqualCopies()
+
+	repeat(endOf(next.Extent) + 1)
+	assert.NotNil(t, r.write(1).Error, "a partial overlap is not a repeat")
+}

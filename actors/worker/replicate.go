@@ -213,7 +213,8 @@ func isGap(m *messages.ReplicateRecordsReply) bool {
 }
 
 // onReplicate queues a batch of the primary if it begins where the previous one ends. A gap is reported, so that the
-// pipeline can resend. An overlap stops this copy.
+// pipeline can resend. A repeat is ignored: within a generation, the primary assigns each offset once. A partial
+// overlap stops this copy.
 func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords) {
 	switch {
 	case m.Generation != v.generation || v.primary == v.self:
@@ -224,6 +225,8 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 	case v.stopped == "" && m.Offset > v.next:
 		v.acknowledge(ctx, ctx.Sender(), model.Errorf(model.CodeConflict, "replicate",
 			"the batch at offset %d is missing", v.next))
+		return
+	case v.stopped == "" && m.Offset < v.next && m.End <= v.next:
 		return
 	case v.stopped == "" && m.Offset < v.next:
 		v.fail(ctx, "a batch of the primary overlaps an earlier one", "")
