@@ -115,7 +115,7 @@ func (s *Session) Context(base context.Context) context.Context {
 	return s.ctx
 }
 
-// Close ends the context. It is called when the connection is closed.
+// Close ends the context. It is called when either side has closed the connection.
 func (s *Session) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,6 +48,9 @@ type Conn struct {
 	once        sync.Once
 	closeErr    error
 
+	uploading atomic.Bool // the handler has read a body from the socket, and has not returned
+	hungUpAt  time.Time   // when cancelAbandoned first saw the connection closed
+
 	Meter meters.Meter
 }
 
@@ -91,6 +94,7 @@ var errFraming = errors.New("the framing of the body is many times its content")
 // it before the next request.
 func (c *Conn) EndBody() {
 	c.pacing = false
+	c.uploading.Store(false)
 	if c.armed {
 		c.armed = false
 		// An error here is one that the next read returns, too.
@@ -107,6 +111,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.received(n, err)
 		return n, err
 	}
+	c.uploading.Store(true)
 	silent := time.Now() // since then the client has sent nothing
 	c.Session.BeginWait(admission.Reading, silent)
 	defer c.Session.EndWait(admission.Reading)

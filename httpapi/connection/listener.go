@@ -279,7 +279,7 @@ func Of(c net.Conn) *Conn {
 	return own
 }
 
-// Recheck stops the requests whose credentials are no longer valid, every RecheckInterval until ctx ends.
+// Recheck stops abandoned uploads and requests with invalid credentials, every RecheckInterval until ctx ends.
 func (l *Listener) Recheck(ctx context.Context) {
 	tick := time.NewTicker(l.limits.RecheckInterval)
 	defer tick.Stop()
@@ -291,6 +291,7 @@ func (l *Listener) Recheck(ctx context.Context) {
 		}
 		now := time.Now()
 		for _, c := range l.conns() {
+			c.cancelAbandoned(now)
 			// The connection's own goroutine meets any error of these calls.
 			switch c.Session.Recheck(now) {
 			case admission.Interrupt:

@@ -2,5 +2,7 @@
 
 package connection
 
+import "net"
+
 // queued is known only on Linux. Elsewhere, only written bytes count as progress.
 func queued(net.Conn) int { return noProgress }
