@@ -503,6 +503,7 @@ type RaftMessages struct {
 	// The only voter asks its standby for what its log lacks, before it leads; also in the answer.
 	Alone         bool `protobuf:"varint,19,opt,name=alone,proto3" json:"alone,omitempty"`
 	Lagging       bool `protobuf:"varint,20,opt,name=lagging,proto3" json:"lagging,omitempty"` // the sender's catalog is stalled or far behind its log, so it cannot serve as master
+	Syncing       bool `protobuf:"varint,21,opt,name=syncing,proto3" json:"syncing,omitempty"` // the sender's log waits for a busy disk that makes progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -666,6 +667,13 @@ func (x *RaftMessages) GetAlone() bool {
 func (x *RaftMessages) GetLagging() bool {
 	if x != nil {
 		return x.Lagging
+	}
+	return false
+}
+
+func (x *RaftMessages) GetSyncing() bool {
+	if x != nil {
+		return x.Syncing
 	}
 	return false
 }
@@ -1383,7 +1391,7 @@ const file_messages_log_proto_rawDesc = "" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aleading\x18\x03 \x01(\bR\aleading\x12(\n" +
 	"\x10own_term_applied\x18\x04 \x01(\bR\x0eownTermApplied\x120\n" +
-	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\xf5\x03\n" +
+	"\belection\x18\x05 \x01(\v2\x14.tiercel.v1.ElectionR\belection\"\x8f\x04\n" +
 	"\fRaftMessages\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1e\n" +
@@ -1409,7 +1417,8 @@ const file_messages_log_proto_rawDesc = "" +
 	"\tlast_term\x18\x11 \x01(\x04R\blastTerm\x12\x18\n" +
 	"\aleaving\x18\x12 \x01(\bR\aleaving\x12\x14\n" +
 	"\x05alone\x18\x13 \x01(\bR\x05alone\x12\x18\n" +
-	"\alagging\x18\x14 \x01(\bR\alagging\"s\n" +
+	"\alagging\x18\x14 \x01(\bR\alagging\x12\x18\n" +
+	"\asyncing\x18\x15 \x01(\bR\asyncing\"s\n" +
 	"\n" +
 	"Superseded\x12\x1d\n" +
 	"\n" +

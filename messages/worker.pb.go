@@ -719,9 +719,10 @@ type CapacityReport struct {
 	FileSystem              string     `protobuf:"bytes,16,opt,name=file_system,json=fileSystem,proto3" json:"file_system,omitempty"`
 	FileSystemTotalBytes    uint64     `protobuf:"varint,17,opt,name=file_system_total_bytes,json=fileSystemTotalBytes,proto3" json:"file_system_total_bytes,omitempty"`
 	FileSystemWritableBytes uint64     `protobuf:"varint,18,opt,name=file_system_writable_bytes,json=fileSystemWritableBytes,proto3" json:"file_system_writable_bytes,omitempty"`
-	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                        // up to 16 messages for operators about this node, or about the nodes of a sum
-	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"` // time to make a small write durable; 0: not known
-	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`     // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
+	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                                   // up to 16 messages for operators about this node, or about the nodes of a sum
+	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"`            // time to make a small write durable; 0: not known
+	SyncPageNanos           uint64     `protobuf:"varint,42,opt,name=sync_page_nanos,json=syncPageNanos,proto3" json:"sync_page_nanos,omitempty"` // time of syncs for each page that the disk transferred meanwhile
+	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`                // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
@@ -892,6 +893,13 @@ func (x *CapacityReport) GetWarnings() []*Warning {
 func (x *CapacityReport) GetSyncMicros() uint64 {
 	if x != nil {
 		return x.SyncMicros
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetSyncPageNanos() uint64 {
+	if x != nil {
+		return x.SyncPageNanos
 	}
 	return 0
 }
@@ -3261,7 +3269,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xfe\x06\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xa6\a\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -3293,7 +3301,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x1afile_system_writable_bytes\x18\x12 \x01(\x04R\x17fileSystemWritableBytes\x12/\n" +
 	"\bwarnings\x18) \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12\x1f\n" +
 	"\vsync_micros\x18\x13 \x01(\x04R\n" +
-	"syncMicros\x12\x1d\n" +
+	"syncMicros\x12&\n" +
+	"\x0fsync_page_nanos\x18* \x01(\x04R\rsyncPageNanos\x12\x1d\n" +
 	"\n" +
 	"slow_disks\x18\x14 \x03(\tR\tslowDisks\"!\n" +
 	"\tSlowDisks\x12\x14\n" +

@@ -129,7 +129,7 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 	case *messages.AppendRecordsReply:
 		g.onAppended(ctx, m)
 	case *messages.Progress:
-		g.onProgress(m)
+		g.onProgress(ctx, m)
 	case *messages.Abandon:
 		g.onAbandon(ctx, m)
 	case *messages.CommitReply:

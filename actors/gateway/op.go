@@ -46,6 +46,7 @@ type op struct {
 
 	budget     time.Duration // time allowed without progress
 	progressAt time.Time
+	delayedAt  time.Time // of the master's first Progress since the last append
 	transfer   *transfer // while appending
 
 	large   bool  // it belongs to a large file or batch

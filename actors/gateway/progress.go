@@ -12,6 +12,9 @@ import (
 // maxExtendedAppends is the retry budget of a write: the progress of further appends does not extend its deadline.
 const maxExtendedAppends = 4
 
+// maxMasterDelay limits for how long the master's Progress extends a request, which may be stuck for another reason.
+const maxMasterDelay = 2 * time.Minute
+
 // transfer is an AppendRecords message for which writes wait.
 type transfer struct {
 	request    uint64
@@ -34,6 +37,7 @@ func (g *Gateway) beginTransfer(primary *actor.PID, m *messages.AppendRecords) {
 	for _, item := range m.Items {
 		if o := g.ops[item.Item]; o != nil {
 			o.transfer, g.transfers[t.request] = t, t
+			o.delayedAt = time.Time{}
 			t.waiting++
 		}
 	}
@@ -54,10 +58,40 @@ func (g *Gateway) endTransfer(ctx *runtime.Context, o *op) {
 	}
 }
 
-func (g *Gateway) onProgress(m *messages.Progress) {
+// onProgress handles the progress of an append, of a write at the master, or of a read index.
+func (g *Gateway) onProgress(ctx *runtime.Context, m *messages.Progress) {
 	for _, request := range m.Requests {
 		if t := g.transfers[request]; t != nil {
 			t.progressAt = g.now
+		} else if o := g.ops[request]; o != nil {
+			g.extendAtMaster(ctx, o)
+		} else if b := g.reads.batch; b != nil && b.id == request {
+			g.extendReads(ctx, b.items)
+			g.extendReads(ctx, g.reads.waiting)
+		}
+	}
+}
+
+// extendAtMaster restarts the deadline of a write that waits for a volume or for its commit.
+func (g *Gateway) extendAtMaster(ctx *runtime.Context, o *op) {
+	if o.delayedAt.IsZero() {
+		o.delayedAt = g.now
+	}
+	if g.now.Sub(o.delayedAt) > maxMasterDelay || o.appends > maxExtendedAppends {
+		return
+	}
+	if o.flow != nil {
+		o.flow.progressAt = g.now
+	}
+	g.progressed(ctx, o)
+}
+
+// extendReads is like progressed. A status request keeps its deadline, because operators need a quick response.
+func (g *Gateway) extendReads(ctx *runtime.Context, reads []*read) {
+	for _, r := range reads {
+		if r.item.GetStatus() == nil && r.deadline.Sub(g.now) < r.budget*3/4 && g.now.Sub(r.arrived) <= maxMasterDelay {
+			r.deadline = g.now.Add(r.budget)
+			ctx.Progress(r.from, r.request)
 		}
 	}
 }

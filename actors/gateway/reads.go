@@ -31,6 +31,8 @@ type read struct {
 	request  uint64
 	item     *messages.LookupItem
 	checked  bool // a write depends on it, so a quorum must confirm it
+	arrived  time.Time
+	budget   time.Duration // time allowed without progress
 	deadline time.Time
 }
 
@@ -83,7 +85,7 @@ func (g *Gateway) onRead(ctx *runtime.Context, msg any) {
 		g.answerRead(ctx, r, messages.RefusedAnswer(r.item, messages.FromError(err)))
 		return
 	}
-	r.checked, r.deadline = h.GetCheckedOnly(), g.now.Add(timeout)
+	r.checked, r.arrived, r.budget, r.deadline = h.GetCheckedOnly(), g.now, timeout, g.now.Add(timeout)
 	g.reads.waiting = append(g.reads.waiting, r)
 	g.flushReads(ctx)
 }

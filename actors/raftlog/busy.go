@@ -1,11 +1,16 @@
 package raftlog
 
 import (
+	"maps"
+	"slices"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/logconf"
+	"tiercel/messages"
 )
 
 // keepContact is called every tick. Raft sends nothing while a Ready is being persisted, which takes seconds on a
@@ -36,4 +41,31 @@ func (l *Log) keepContact(ctx *runtime.Context) {
 		add(raftpb.MessageType_MsgHeartbeatResp, status.Lead)
 	}
 	l.send(ctx, out)
+	l.reportBusy(ctx)
+}
+
+// syncing reports whether keepContact has just found an append waiting for a working disk.
+func (l *Log) syncing(ctx *runtime.Context) bool {
+	r := l.ready
+	return r != nil && r.contactAt.After(r.since) && ctx.Now().Sub(r.contactAt) < l.cfg.Tick
+}
+
+// onPeerSyncing counts the busy disk of a voter or the standby as progress, unless this node waits for its own disk.
+func (l *Log) onPeerSyncing(ctx *runtime.Context, id uint64) {
+	if l.ready == nil && (logconf.Voter(l.conf, id) || l.alone()) {
+		l.reportBusy(ctx)
+	}
+}
+
+// reportBusy sends Progress for the waiting reads. The coordinator gets one without requests, for all its proposals.
+func (l *Log) reportBusy(ctx *runtime.Context) {
+	if l.refuseProposal() != nil || l.catalogLags() {
+		return
+	}
+	var readers runtime.Requesters
+	for _, id := range slices.Sorted(maps.Keys(l.reads)) {
+		readers.Add(l.reads[id].from, l.reads[id].request)
+	}
+	readers.Progress(ctx)
+	ctx.Progress(ctx.Runtime().Local(messages.CoordinatorPath))
 }

@@ -20,7 +20,7 @@ func (l *Log) newFrame(ctx *runtime.Context, to uint64) *messages.RaftMessages {
 	id := l.cfg.Identity()
 	m := &messages.RaftMessages{
 		ClusterId: string(id.ClusterID), Generation: id.Generation, From: l.cfg.RaftID, To: to,
-		Node: string(ctx.Runtime().Node()), Lagging: l.catalogLags(),
+		Node: string(ctx.Runtime().Node()), Lagging: l.catalogLags(), Syncing: l.syncing(ctx),
 	}
 	l.history.Describe(m, l.own(), !l.leading && l.leader != raft.None)
 	if l.leading {

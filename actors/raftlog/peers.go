@@ -132,6 +132,9 @@ func (l *Log) onRaftMessages(ctx *runtime.Context, m *messages.RaftMessages) {
 		l.step(ctx, &msg)
 	}
 	l.checkContact(ctx)
+	if m.Syncing {
+		l.onPeerSyncing(ctx, m.From)
+	}
 	l.advanceAll(ctx)
 	l.reportStandby(ctx)
 }

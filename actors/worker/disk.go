@@ -146,7 +146,7 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 			w.probeSync(ctx)
 		}
 	}
-	w.capacity.SyncMicros = w.syncMicros
+	w.capacity.SyncMicros, w.capacity.SyncPageNanos = w.syncMicros, uint64(w.syncs.pageTime())
 	w.reportCapacity(ctx)
 	w.announceDamage(ctx, states)
 	w.checkSuspects(ctx)

@@ -273,7 +273,7 @@ func (v *Volume) write(ctx *runtime.Context) {
 
 func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 	v.busy = false
-	v.meter(ctx, m.end-m.taken[0].batch.Offset, m.err == nil)
+	v.meter(ctx, m.err == nil)
 	to := m.taken[len(m.taken)-1].to
 	if m.err != nil {
 		v.stopForDisk(ctx, m.err)
@@ -311,11 +311,11 @@ type shared struct {
 }
 
 // meter records the duration of the write that has just finished.
-func (v *Volume) meter(ctx *runtime.Context, bytes uint64, synced bool) {
+func (v *Volume) meter(ctx *runtime.Context, synced bool) {
 	took := ctx.Now().Sub(v.busySince)
 	v.shared.busyNs.Add(int64(took))
 	if synced {
 		ctx.Meters().VolumeSync.Observe(took.Seconds())
-		v.shared.syncs.add(took, int(bytes))
+		v.shared.syncs.add(took, ctx.Runtime().DiskProgress().Bytes-v.diskBytes)
 	}
 }

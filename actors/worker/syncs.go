@@ -9,17 +9,20 @@ import (
 	"tiercel/store/datadir"
 )
 
-// syncs measures how long the disk takes to make a write durable, less the time that the
-// bytes themselves take on an ordinary disk. The master compares workers by it.
+// syncs measures how long the disk takes to make a write durable, and how much work of this node it does meanwhile.
+// The master compares workers by both (health.DiskSpeed).
 type syncs struct {
-	count, ns atomic.Int64    // since the last report, written by the volumes' actors
-	recent    []time.Duration // mean sync time of each recent report that had syncs
-	idle      int             // consecutive reports without a sync
-	probing   bool
+	count, ns      atomic.Int64    // since the last report, written by the volumes' actors
+	recent         []time.Duration // mean sync time of each recent report that had syncs
+	wholeNs, bytes atomic.Int64    // since the last report: the time with transfers, and their size
+	perPage        []time.Duration // like recent
+	idle           int             // consecutive reports without a sync
+	probing        bool
 }
 
 const (
-	ordinarySpeed = 64 << 20 // bytes per second
+	ordinaryMiB = time.Second / 64 // transfer time on an ordinary disk
+	pageBytes   = 4 << 10          // the least that a disk transfers
 	// syncReports is how many reports the median covers, so that a single slow one is ignored.
 	syncReports = 3
 	// idleReports is the number of reports without a write after which the disk is probed with a small write.
@@ -32,13 +35,17 @@ const (
 // syncProbed is the result of a small write that was made durable.
 type syncProbed struct {
 	began time.Time
+	bytes int64 // vfs.Progress.Bytes when it began
 	err   error
 }
 
-// add counts one write that was made durable.
-func (s *syncs) add(took time.Duration, bytes int) {
+// add counts one write that was made durable, while the disk transferred so many bytes for this node. Their time on an
+// ordinary disk is not part of the sync time.
+func (s *syncs) add(took time.Duration, bytes int64) {
+	s.wholeNs.Add(int64(took))
+	s.bytes.Add(max(bytes, pageBytes))
 	s.count.Add(1)
-	s.ns.Add(int64(max(time.Microsecond, took-time.Duration(bytes)*time.Second/ordinarySpeed)))
+	s.ns.Add(int64(max(time.Microsecond, took-time.Duration(bytes)*ordinaryMiB/(1<<20))))
 }
 
 // report returns the median of the last reports, 0 until there are enough of them, and
@@ -47,6 +54,8 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	if n := s.count.Swap(0); n > 0 {
 		s.recent = append(s.recent, time.Duration(s.ns.Swap(0)/n))
 		s.recent = s.recent[max(0, len(s.recent)-syncReports):]
+		s.perPage = append(s.perPage, time.Duration(s.wholeNs.Swap(0)/max(1, s.bytes.Swap(0)/pageBytes)))
+		s.perPage = s.perPage[len(s.perPage)-len(s.recent):]
 		s.idle = 0
 	} else {
 		s.idle++
@@ -59,19 +68,27 @@ func (s *syncs) report() (median time.Duration, probe bool) {
 	return median, s.idle >= idleReports || s.idle > 0 && sorted[len(sorted)-1] >= watchedSync
 }
 
+// pageTime returns the median time per page of the last reports, 0 until there are enough of them.
+func (s *syncs) pageTime() time.Duration {
+	if len(s.perPage) < syncReports {
+		return 0
+	}
+	return slices.Sorted(slices.Values(s.perPage))[syncReports/2]
+}
+
 // probeSync measures an idle disk. Hanging disks are detected in hang.go.
 func (w *Worker) probeSync(ctx *runtime.Context) {
 	if w.syncs.probing {
 		return
 	}
 	w.syncs.probing = true
-	fs, began := ctx.Runtime().FS(), ctx.Now()
-	ctx.Offload(func() any { return &syncProbed{began, datadir.ProbeSync(fs)} })
+	fs, began, bytes := ctx.Runtime().FS(), ctx.Now(), ctx.Runtime().DiskProgress().Bytes
+	ctx.Offload(func() any { return &syncProbed{began, bytes, datadir.ProbeSync(fs)} })
 }
 
 func (w *Worker) onSyncProbed(ctx *runtime.Context, m *syncProbed) {
 	w.syncs.probing = false
 	if m.err == nil {
-		w.syncs.add(ctx.Now().Sub(m.began), 0)
+		w.syncs.add(ctx.Now().Sub(m.began), ctx.Runtime().DiskProgress().Bytes-m.bytes)
 	}
 }

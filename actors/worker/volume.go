@@ -34,6 +34,7 @@ type Volume struct {
 	pendingBytes int
 	busy         bool      // a write or sync is running
 	busySince    time.Time // when it started
+	diskBytes    int64     // vfs.Progress.Bytes at that time
 	flight       []*batch  // written or being written, oldest first, not yet answered
 	checking     bool      // a checkDue timer is set
 
@@ -207,7 +208,7 @@ func (v *Volume) flush(ctx *runtime.Context) {
 
 func (v *Volume) onAppended(ctx *runtime.Context, m *appended) {
 	v.busy = false
-	v.meter(ctx, m.batch.fileBytes, m.err == nil && v.tier.Synced())
+	v.meter(ctx, m.err == nil && v.tier.Synced())
 	b := m.batch
 	b.done, b.placed, b.end, b.err = true, m.placed, m.end, m.err
 	if m.err != nil && (len(v.followers) > 0 || v.writer.Poisoned() != nil) {
@@ -287,7 +288,7 @@ func (v *Volume) fail(ctx *runtime.Context, why, suspect string) {
 
 // toDisk records the start of a disk operation and schedules the timeout check.
 func (v *Volume) toDisk(ctx *runtime.Context) {
-	v.busy, v.busySince = true, ctx.Now()
+	v.busy, v.busySince, v.diskBytes = true, ctx.Now(), ctx.Runtime().DiskProgress().Bytes
 	v.checkSoon(ctx)
 }
 

@@ -12,11 +12,15 @@ type DiskSpeed struct {
 	DiskType string
 	Sync     time.Duration // 0: not known
 	Age      time.Duration // of the measurement
+	// PerPage is the time of a sync divided by the pages that the disk transferred for its node meanwhile. Unlike Sync,
+	// it does not grow with the queue.
+	PerPage time.Duration
 }
 
 // A disk is slow when its syncs take longer than slowFloor and slowFactor times as long as
 // those of its peers, for slowAfter. It is trusted again when they have taken less than half
 // of that for trustedAfter, which doubles with each relapse up to trustedAfterMost.
+// A disk that takes less than slowFactor times as long for each page is only busy.
 const (
 	slowFloor        = 50 * time.Millisecond
 	slowFactor       = 5
@@ -47,7 +51,8 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 			disks[i].Sync = 0
 		}
 	}
-	times := syncTimesOf(disks)
+	times := syncTimesOf(disks, func(d DiskSpeed) time.Duration { return d.Sync })
+	pageTimes := syncTimesOf(disks, func(d DiskSpeed) time.Duration { return d.PerPage })
 	judged := make(map[string]*diskState, len(disks))
 	for _, d := range disks {
 		state := s.disks[d.Node]
@@ -58,7 +63,8 @@ func (s *SlowDisks) Update(disks []DiskSpeed, now time.Time) {
 		}
 		judged[d.Node] = state
 		peers, known := times.ofPeers(d)
-		if d.Sync == 0 || !known {
+		perPage, _ := pageTimes.ofPeers(d)
+		if d.Sync == 0 || !known || !state.slow && d.PerPage < slowFactor*perPage {
 			state.changing = time.Time{}
 			continue
 		}
@@ -124,15 +130,16 @@ func round(d time.Duration) time.Duration {
 
 // syncTimes has the measured sync times, ascending.
 type syncTimes struct {
+	of     func(DiskSpeed) time.Duration
 	all    []time.Duration
 	byType map[string][]time.Duration
 }
 
-func syncTimesOf(disks []DiskSpeed) syncTimes {
-	t := syncTimes{byType: make(map[string][]time.Duration)}
+func syncTimesOf(disks []DiskSpeed, of func(DiskSpeed) time.Duration) syncTimes {
+	t := syncTimes{of: of, byType: make(map[string][]time.Duration)}
 	for _, d := range disks {
 		if d.Sync != 0 {
-			t.all, t.byType[d.DiskType] = append(t.all, d.Sync), append(t.byType[d.DiskType], d.Sync)
+			t.all, t.byType[d.DiskType] = append(t.all, of(d)), append(t.byType[d.DiskType], of(d))
 		}
 	}
 	slices.Sort(t.all)
@@ -149,7 +156,7 @@ func (t syncTimes) ofPeers(d DiskSpeed) (median time.Duration, known bool) {
 	if len(list) < 3 {
 		list = t.all
 	}
-	own, measured := slices.BinarySearch(list, d.Sync)
+	own, measured := slices.BinarySearch(list, t.of(d))
 	if !measured || len(list) < 2 {
 		return 0, false
 	}

@@ -192,3 +192,13 @@ func TestSlowDisks_AWorkerThatWasRemovedComesBackWithoutItsPast(t *testing.T) {
 	s.Update(disks, time.Unix(2, 0))
 	assert.Empty(t, s.Reason("n-3"))
 }
+
+func TestSlowDisks_LongSyncsAreExcusedByTheWorkDoneMeanwhile(t *testing.T) {
+	for perPage, slow := range map[time.Duration]bool{ms / 10: false, 4 * ms: false, 6 * ms: true} {
+		disks := speeds(time.Second, ms, ms)
+		disks[0].PerPage, disks[1].PerPage, disks[2].PerPage = perPage, ms, ms
+		var s SlowDisks
+		s.Update(disks, time.Unix(100, 0))
+		assert.Equal(t, slow, s.Reason("n-1") != "", perPage)
+	}
+}

@@ -271,12 +271,13 @@ type dirFile struct {
 
 // ReadAt implements File.
 func (f dirFile) ReadAt(p []byte, offset int64) (int, error) {
-	defer f.meter.completed(&f.meter.progress.Read, time.Now())
+	defer f.meter.completedRead(len(p), time.Now())
 	return f.File.ReadAt(p, offset)
 }
 
 func (f dirFile) writePiece(p []byte, offset int64) (int, error) {
 	defer f.meter.completed(&f.meter.progress.Wrote, time.Now())
+	f.meter.bytes.Add(int64(len(p)))
 	return f.File.WriteAt(p, offset)
 }
 

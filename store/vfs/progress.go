@@ -2,12 +2,16 @@ package vfs
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Progress says when a disk last completed work. An operation that waits for a disk with recent progress is queued or
 // large; without progress it hangs. Writes count separately, because a frozen file system still serves reads.
-type Progress struct{ Read, Wrote time.Time }
+type Progress struct {
+	Read, Wrote time.Time
+	Bytes       int64 // that this process has written, or read past the cache
+}
 
 // longestOperation is the age at which an operation counts as stuck, even if the disk completes others.
 const longestOperation = 2 * time.Minute
@@ -42,6 +46,7 @@ type deviceCounters struct{ sectorsRead, sectorsWritten, writesInFlight uint64 }
 // progressMeter derives the Progress of a real disk from completed system calls and from its device's counters.
 type progressMeter struct {
 	device func() deviceCounters // nil if the file system has no single block device
+	bytes  atomic.Int64
 
 	mu        sync.Mutex
 	progress  Progress
@@ -56,6 +61,7 @@ func (d *DirFS) Progress() Progress { return d.meter.sample(time.Now()) }
 func (m *progressMeter) sample(now time.Time) Progress {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.progress.Bytes = m.bytes.Load()
 	if m.device == nil || now.Sub(m.sampledAt) < sampleEvery {
 		return m.progress
 	}
@@ -77,6 +83,14 @@ func (m *progressMeter) completed(field *time.Time, began time.Time) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		raise(field, began.Add(took))
+	}
+}
+
+// completedRead is completed for a read, whose bytes count only if it has waited for the disk.
+func (m *progressMeter) completedRead(bytes int, began time.Time) {
+	if time.Since(began) >= uncachedFrom {
+		m.bytes.Add(int64(bytes))
+		m.completed(&m.progress.Read, began)
 	}
 }
 

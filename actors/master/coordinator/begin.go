@@ -120,7 +120,7 @@ func (c *Coordinator) onBegin(ctx *runtime.Context, m *messages.Begin) {
 		}
 	}
 	if len(reply.Grants) > 0 || !waits {
-		ctx.Reply(reply)
+		c.replyBegin(ctx, ctx.Sender(), reply)
 	}
 	c.lookupQuotas(ctx)
 }
@@ -222,7 +222,7 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 		last.Grants = append(last.Grants, g)
 	}
 	for i, reply := range replies {
-		ctx.Send(askers[i], reply)
+		c.replyBegin(ctx, askers[i], reply)
 	}
 }
 

@@ -42,6 +42,7 @@ type Coordinator struct {
 	proposals map[uint64]*proposal // by the coordinator's number
 	next      uint64
 	repeats   repeats
+	busy      busy
 	since     time.Time // when it began
 
 	*workers.View // shared with volumes
@@ -117,6 +118,8 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onCommit(ctx, m)
 	case *messages.ProposeReply:
 		c.onDropped(ctx, m)
+	case *messages.Progress:
+		c.onProgress(ctx, m)
 	case *messages.CommandsApplied:
 		c.deliver(ctx, m.Outcomes)
 	case *messages.CapacityReport:

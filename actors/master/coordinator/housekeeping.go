@@ -11,7 +11,7 @@ func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 	ctx.After(c.cfg.ReconcileTick, housekeeping{})
 	old := ctx.Now().Add(-propose.Timeout)
 	for number, p := range c.proposals {
-		if p.since.Before(old) {
+		if p.since.Before(old) && (c.busy.log.Before(old) || !c.awaitsLog(number)) {
 			c.forget(number)
 		}
 	}

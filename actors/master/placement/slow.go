@@ -23,7 +23,7 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 		}
 		disks = append(disks, health.DiskSpeed{
 			Node: node, DiskType: s.Report.DiskType, Sync: time.Duration(s.Report.SyncMicros) * time.Microsecond,
-			Age: ctx.Now().Sub(s.At),
+			PerPage: time.Duration(s.Report.SyncPageNanos), Age: ctx.Now().Sub(s.At),
 		})
 	}
 	p.slow.Update(disks, ctx.Now())

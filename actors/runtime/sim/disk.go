@@ -15,6 +15,7 @@ func (p *process) queueAtDisk(bytes int64) time.Duration {
 	if bytes == 0 {
 		return 0
 	}
+	p.diskBytes += bytes
 	p.diskBusyUntil = max(p.diskBusyUntil, p.world.now)
 	if rate := p.node.diskBandwidth; rate > 0 {
 		p.diskBusyUntil += time.Duration(bytes) * time.Second / time.Duration(rate)
@@ -26,5 +27,6 @@ func (p *process) queueAtDisk(bytes int64) time.Duration {
 func (p *process) DiskProgress() vfs.Progress {
 	idle := max(0, p.world.now-p.diskBusyUntil)
 	at := p.Now().Add(-time.Duration(float64(idle) * p.node.rate))
-	return vfs.Progress{Read: at, Wrote: at}
+	queued := max(0, p.diskBusyUntil-p.world.now).Seconds() * float64(p.node.diskBandwidth)
+	return vfs.Progress{Read: at, Wrote: at, Bytes: p.diskBytes - int64(queued)}
 }

@@ -34,6 +34,7 @@ type process struct {
 	stalledUntil map[string]time.Duration // by path
 
 	diskBusyUntil time.Duration // world time at which the newest disk operation ends
+	diskBytes     int64         // transferred or queued
 }
 
 var _ runtime.Host = (*process)(nil)

@@ -125,3 +125,13 @@ func (k *Keeper) OnCatalog(ctx *runtime.Context, request uint64, status *message
 func (k *Keeper) header(request uint64) *messages.Header {
 	return &messages.Header{Request: request, EpochGeneration: k.Cluster.GetGeneration(), EpochTerm: k.cfg.Term}
 }
+
+// Changing reports whether a volume is being created, opened or sealed, or a round waits for reports.
+func (k *Keeper) Changing() bool {
+	for _, tier := range model.Tiers {
+		if len(k.creating[tier]) > 0 {
+			return true
+		}
+	}
+	return len(k.steps) > 0 || k.round != nil && len(k.round.expected) > 0
+}

@@ -1,0 +1,111 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+	"tiercel/cluster/warning"
+	"tiercel/messages"
+)
+
+// occupyDisk queues work of a node that takes its disk so many seconds.
+func (c *saturated) occupyDisk(h *host, seconds int) {
+	h.node.SetDiskBandwidth(2 * linkRate)
+	rt := h.node.Runtime()
+	rt.(runtime.Host).Offload(func() any {
+		f, err := rt.FS().Create("load")
+		require.NoError(c.t, err)
+		_, err = f.WriteAt(make([]byte, seconds*2*linkRate), 0)
+		assert.NoError(c.t, errors.Join(err, f.Close(), rt.FS().Remove("load")))
+		return nil
+	}, func(any, *runtime.WorkPanic) {})
+	c.story.world.Run(20 * time.Millisecond)
+}
+
+// hurried returns a header with a budget of a second.
+func (c *saturated) hurried() *messages.Header {
+	h := c.header()
+	h.BudgetMs, h.CheckedOnly = 1000, true
+	return h
+}
+
+func TestStory_ADiskThatItsOwnNodeSaturatesIsNotSlow(t *testing.T) {
+	c := newSaturated(t, Params{Seed: 4120, Nodes: 3, Still: true}, 64<<20)
+	for range 20 {
+		c.occupyDisk(c.story.master(), 1)
+		c.write(0, model.TierCritical, 1000)
+		c.await()
+	}
+	assert.NotContains(t, fmt.Sprint(warning.Texts(c.status().Warnings)), "much slower")
+}
+
+func TestStory_ASlowDiskIsFoundUnderLargeWrites(t *testing.T) {
+	c := newSaturated(t, Params{Seed: 4121, Nodes: 3, Still: true}, 64<<20)
+	for _, h := range c.story.hosts {
+		h.node.SetBandwidth(100 * linkRate)
+	}
+	slow := c.story.other(c.story.master())
+	slow.node.SetDiskBandwidth(2 * linkRate)
+	for range 40 {
+		c.write(0, model.TierCritical, 256<<10)
+		c.await()
+	}
+	assert.Contains(t, fmt.Sprint(warning.Texts(c.status().Warnings)), "the disk of "+string(slow.name))
+}
+
+func TestStory_RequestsWaitForTheLogOnlyWhileItsDisksMakeProgress(t *testing.T) {
+	for _, tc := range []struct{ leader, hangs bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
+		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
+			c := newSaturated(t, Params{Seed: 4122, Nodes: 3, Still: true}, 64<<20)
+			s, master := c.story, c.story.master()
+			c.host, c.load.on = s.other(master), !tc.hangs
+			require.Nil(t, c.put("/models/a", "a", nil).Error)
+			require.Nil(t, c.put("/models/b", "b", nil).Error)
+			for _, h := range s.hosts {
+				if (h == master) == tc.leader {
+					c.occupyDisk(h, 8)
+				} else if tc.hangs {
+					h.node.HangDisk(time.Hour)
+				}
+			}
+			c.got = nil
+			c.send(gatewayPath, &messages.Delete{Header: c.hurried(), Tenant: clientTenant, Path: "/models/a"})
+			s.world.Run(50 * time.Millisecond)
+			c.send(gatewayPath, &messages.Stat{Header: c.hurried(), Tenant: clientTenant, Path: "/models/b"})
+			s.world.Run(4 * time.Second)
+			if !tc.hangs {
+				s.world.Run(6 * time.Second)
+			}
+			var failed []bool
+			for _, m := range c.got {
+				if r, ok := m.(interface{ GetError() *messages.Error }); ok {
+					failed = append(failed, r.GetError() != nil)
+				}
+			}
+			assert.Equal(t, []bool{tc.hangs, tc.hangs}, failed)
+			assert.Empty(t, s.bad)
+		})
+	}
+}
+
+func TestStory_AWriteWaitsForAVolumeThatIsOpenedOnBusyDisks(t *testing.T) {
+	c := newSaturated(t, Params{Seed: 4123, Nodes: 3, Still: true}, 64<<10)
+	for range 8 { // they fill all open volumes
+		c.write(0, model.TierCritical, 100<<10)
+	}
+	for range 12 {
+		for _, h := range c.story.hosts {
+			c.occupyDisk(h, 3)
+		}
+		c.write(0, model.TierCritical, 100<<10)
+		c.story.world.Run(3 * time.Second)
+	}
+	c.await()
+}
