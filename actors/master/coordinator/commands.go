@@ -58,10 +58,12 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil,
 		}
+		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
+			c.arrived(ctx, cmd)
+		}
 		if w.session != 0 {
 			c.repeats.inFlight[w] = c.next
 		}
-		c.arrived(ctx, cmd)
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
 		own.RunningMs = running
