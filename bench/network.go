@@ -40,7 +40,8 @@ var networkRows = []networkRow{
 	{key: "hot", nodes: 6, run: (*networkRun).hotModel},
 	{key: "delay", nodes: 3, path: procs.Path{RoundTrip: 20 * time.Millisecond}, run: writers(1, 70)},
 	{key: "loss", nodes: 3, path: procs.Path{RoundTrip: 20 * time.Millisecond, Loss: 0.01}, run: (*networkRun).lossy},
-	{key: "small", nodes: 4, run: (*networkRun).smallGets},
+	{key: "small1", nodes: 4, run: func(r *networkRun) (finding, error) { return r.smallGets(1) }},
+	{key: "small8", nodes: 4, run: func(r *networkRun) (finding, error) { return r.smallGets(8) }},
 }
 
 const networkLegend = `Each node's link is limited in both directions; the clients' link is not. All files are tier 1.

@@ -86,7 +86,7 @@ func (r *networkRun) bytesPerByte() (finding, error) {
 
 func (r *networkRun) hotModel() (finding, error) {
 	const loads, shards = 20, 4
-	size := r.fileSize(r.tcp.rate, loads*shards, 3<<20)
+	size := r.fileSize(r.tcp.rate, loads*shards, 8<<20)
 	files, emptiest, err := r.fill(shards, size, 1)
 	if err != nil {
 		return finding{}, err
@@ -118,8 +118,8 @@ func (r *networkRun) lossy() (finding, error) {
 }
 
 // smallGets alternates GETs of 4 KiB with pings to the same node, while writers fill the links.
-func (r *networkRun) smallGets() (finding, error) {
-	const writing, smallFiles, aim = 8, 500, 20 * time.Millisecond
+func (r *networkRun) smallGets(writing int) (finding, error) {
+	const smallFiles, aim = 500, 20 * time.Millisecond
 	files, entry, err := r.fill(smallFiles, 4<<10, 1)
 	if err != nil {
 		return finding{}, err
