@@ -53,7 +53,7 @@ func newDownloads(t *testing.T) *downloads {
 	stat := ask[*messages.StatReply](d.probe, gatewayPath,
 		&messages.Stat{Header: d.header(), Tenant: clientTenant, Path: hotPath})
 	reader := d.story.hosts[slices.IndexFunc(d.story.hosts, func(h *host) bool {
-		return !slices.Contains(d.holds(h), stat.Volumes[0].Id)
+		return stat.Volumes[0].MemberOn(string(h.name)) == nil
 	})]
 	row, _ := d.story.masterCatalog().Worker(string(reader.name))
 	for _, l := range stat.Locations {

@@ -37,7 +37,8 @@ func (s *randomSite) openVolume(tier uint32) uint64 {
 	}
 	for {
 		members := []string{s.node(), s.node(), s.node()}[s.some(3):]
-		if res := s.send(&messages.CreateVolume{Tier: tier, Members: members, Decision: "best"}); res.Code == "" {
+		create := &messages.CreateVolume{Tier: tier, Members: members, Decision: "best", Large: len(members) > 1}
+		if res := s.send(create); res.Code == "" {
 			return res.Id
 		}
 	}
