@@ -96,6 +96,9 @@ func (t *Tracer) Receiving(self, from *actor.PID, msg any) {
 		_, s.Span = t.otel.Start(trace.ContextWithSpanContext(context.Background(), parent), name,
 			trace.WithAttributes(attribute.String("tiercel.actor", self.Id), attribute.Int("tiercel.items", s.of)))
 		s.request = request{from.Address, from.Id, m.GetHeader().Request}
+		if _, ok := m.(*messages.ReplicateRecords); ok {
+			s.request.number = 0 // an acknowledgement covers several batches, and has no number
+		}
 		t.byRequest[s.request] = append(t.byRequest[s.request], s)
 		t.follow(s, s.passedAs)
 		t.open.Add(1)
