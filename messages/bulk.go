@@ -65,7 +65,7 @@ func MarshalShared(m proto.Message) ([][]byte, error) {
 }
 
 func marshalShared(m protoreflect.Message, depth int) (parts [][]byte, err error) {
-	parts = make([][]byte, 1) // for all other fields
+	parts = [][]byte{nil} // the first is for all other fields
 	rest, fields := m, m.Descriptor().Fields()
 	add := func(field protoreflect.FieldDescriptor, value ...[]byte) {
 		tag := protowire.AppendTag(nil, field.Number(), protowire.BytesType)
