@@ -1,8 +1,10 @@
+import gc
 import io
 import random
 import socket
 import time
 import unittest
+import warnings
 from unittest import mock
 
 import rig
@@ -62,6 +64,21 @@ class Spread(unittest.TestCase):
         self.assertGreater(len(self.used("PUT")), 1)
         self.assertGreater(len(self.used("GET")), 1)
         self.assertEqual([0] * 4, [c._calls.peers._buffered, *(p.busy for p in c._calls.peers.all)])
+
+    def test_a_client_in_a_reference_cycle_closes_its_connections(self):
+        self.patch("tiercel._calls.exchange", _http.exchange)  # the mock would keep them alive
+        gc.collect()
+        gc.disable()
+        self.addCleanup(gc.enable)
+        cycle = [tiercel.Client(self.cluster.servers[0])]
+        cycle.append(cycle)
+        gc.collect(0)  # younger objects, such as the socket, are now finalized first
+        cycle[0].exists("/f")
+        with warnings.catch_warnings(record=True) as caught:
+            warnings.simplefilter("always")
+            del cycle
+            gc.collect()
+        self.assertEqual([], [str(w.message) for w in caught])
 
     def test_the_switch_leaves_one_request_for_each_file(self):
         with tiercel.Client(self.cluster.servers[0], spread=False) as c:

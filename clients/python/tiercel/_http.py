@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import http.client
 import io
 import ipaddress
@@ -11,6 +12,7 @@ import select
 import socket
 import ssl
 import time
+import weakref
 from dataclasses import dataclass
 from email.message import Message
 from typing import Any, Callable, Deque, Dict, Iterable, List, Mapping, Optional, Tuple, Union
@@ -37,6 +39,7 @@ class Body:
 
 
 Content = Union[None, bytes, bytearray, memoryview, Body]
+_Idle = Dict[str, Deque[Tuple[http.client.HTTPConnection, float]]]
 
 
 class NotSent(Exception):
@@ -73,25 +76,16 @@ class Connections:
         self.timeout = timeout
         self.context = context
         self.accepted = False  # a server has accepted a connection
-        self._forget()
-
-    def _forget(self) -> None:
         # Deques need no lock, and so none can be left locked by a fork.
-        self._idle: Dict[str, Deque[Tuple[http.client.HTTPConnection, float]]] = collections.defaultdict(
-            collections.deque
-        )
+        self._idle: _Idle = collections.defaultdict(collections.deque)
         self._pid = os.getpid()
+        # In a reference cycle, __del__ may run after the sockets have warned that they are unclosed.
+        weakref.finalize(self, _close_all, self._idle)
 
     def close(self) -> None:
         """Closes what is idle. In a child after a fork that leaves the connections of its parent open."""
-        idle = self._idle
-        self._forget()
-        for conns in idle.values():
-            for conn, _ in conns:
-                conn.close()
-
-    def __del__(self) -> None:
-        self.close()
+        _close_all(self._idle)
+        self._pid = os.getpid()
 
     def take(self, server: str) -> http.client.HTTPConnection:
         """Returns an open connection, a kept one if there is any. Raises NotSent if nobody answers at the address."""
@@ -151,6 +145,14 @@ class Connections:
             self._idle[server].append((conn, time.monotonic()))
         else:
             conn.close()
+
+
+def _close_all(idle: _Idle) -> None:
+    """Other threads may take and return connections meanwhile."""
+    for conns in list(idle.values()):
+        with contextlib.suppress(IndexError):
+            while True:
+                conns.pop()[0].close()
 
 
 def _readable(sock: Optional[socket.socket]) -> bool:
