@@ -20,7 +20,9 @@ type troubledMaster struct {
 func (m *troubledMaster) Status(context.Context, ...string) (*messages.ClusterStatusReply, error) {
 	return &messages.ClusterStatusReply{
 		State: "healthy", Unchecked: m.unchecked,
-		Cluster: &messages.ClusterRow{Brake: &messages.StormBrake{Engaged: true}},
+		Cluster: &messages.ClusterRow{
+			Maintenance: []*messages.MaintenanceRow{{Host: "a"}}, Brake: &messages.StormBrake{Engaged: true},
+		},
 		Workers: []*messages.WorkerRow{{State: messages.WorkerState_UNREACHABLE}}, WorkerNodes: []string{"a"},
 		Totals: []*messages.TenantRow{{Files: 2, UsedBytes: 3}},
 		Space: &messages.SpaceReport{
@@ -69,6 +71,7 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
 		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
 		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
+		`hosts_in_maintenance 1`,
 		`dead_bytes 16`, `pinned_bytes{kind="backup"} 17`, `lifecycle_files_total{reason="evicted"} 18`,
 		`lifecycle_bytes_total{reason="evicted"} 19`,
 	} {

@@ -118,6 +118,23 @@ func TestStory_MaintenanceRebootsThreeHostsOneAtATime(t *testing.T) {
 	p.readBack()
 }
 
+func TestStory_SimultaneousMaintenancesStartOnlyAsFarAsIsSafe(t *testing.T) {
+	p := filled(t, 4905, 3)
+	p.got = nil
+	for _, h := range p.story.hosts {
+		if h != p.story.master() {
+			p.send(gatewayPath, &messages.ChangeMaintenance{Header: p.header(), Host: h.label(), DurationMs: 60_000})
+		}
+	}
+	require.True(t, p.story.world.RunUntil(func() bool { return len(p.got) == 2 }, time.Minute))
+	var codes []string
+	for _, m := range p.got {
+		codes = append(codes, m.(*messages.MaintenanceReply).Error.GetCode())
+	}
+	assert.ElementsMatch(t, []string{"", string(model.CodeConflict)}, codes, "%v", p.got)
+	assert.Len(t, p.story.master().catalog.Cluster().Maintenance, 1)
+}
+
 func TestStory_MaintenanceDoesNotCountTowardsTheStormBrake(t *testing.T) {
 	p := filled(t, 4903, 5)
 	planned := p.other()

@@ -54,6 +54,8 @@ var clusterFamilies = []metrics.Family[*figures]{
 			emit(float64(*w.Unreachable), "unreachable")
 			emit(float64(*w.Decommissioned), "decommissioned")
 		}),
+	metrics.One("tiercel_cluster_hosts_in_maintenance", "Hosts in maintenance, whether they run or not.",
+		func(f *figures) int64 { return int64(len(f.reply.Cluster.GetMaintenance())) }),
 	metrics.Many("tiercel_cluster_troubled_disks", "problem", "Disks that are full, failing, slow; up to 16 of a type.",
 		func(f *figures, emit metrics.Emit) {
 			var full, failing, slow int

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
 	"tiercel/cluster/maintenance"
 	"tiercel/cluster/model"
@@ -97,12 +99,18 @@ func (r *Repair) maintenanceInput() maintenance.Input {
 	return in
 }
 
-// onChangeMaintenance starts, extends or ends a maintenance. The answer is assessed after the change is logged, so two
-// concurrent requests cannot both be told that a stop is safe because of the other host.
+// maintenanceStart is the newest start of a maintenance that was proposed and has not been answered.
+type maintenanceStart struct {
+	host     string
+	deadline time.Time // for its outcome
+}
+
+// onChangeMaintenance starts, extends or ends a maintenance. A start waits until the previous one is logged, so that
+// its check counts that host as down. The answer is assessed again after the change is logged.
 func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ChangeMaintenance) {
 	const op = "maintenance"
 	host, err := r.hosts().Find(m.Host)
-	answer := func(ctx *runtime.Context, _ uint64, err error) {
+	answer := func(ctx *runtime.Context, err error) {
 		reply := &messages.MaintenanceReply{Header: messages.ReplyHeader(m.Header), Error: messages.FromError(err)}
 		if err == nil {
 			reply.Hosts = append(reply.Hosts, maintenance.Assess(r.maintenanceInput(), host))
@@ -110,19 +118,32 @@ func (r *Repair) onChangeMaintenance(ctx *runtime.Context, to *actor.PID, m *mes
 		ctx.Send(to, reply)
 	}
 	if err != nil || m.DryRun {
-		answer(ctx, 0, err)
+		answer(ctx, err)
 		return
 	}
-	if m.DurationMs != 0 && !m.Force && r.cluster().MaintenanceOf(host.ID) == nil {
-		if a := maintenance.Assess(r.maintenanceInput(), host); len(a.Blockers) > 0 {
-			answer(ctx, 0, model.Errorf(model.CodeConflict, op, "not started, because it is not safe to stop %s: %s",
+	var start maintenanceStart
+	if m.DurationMs != 0 && r.cluster().MaintenanceOf(host.ID) == nil {
+		if ctx.Now().Before(r.starting.deadline) && r.cluster().MaintenanceOf(r.starting.host) == nil {
+			retry := func(ctx *runtime.Context) { r.onChangeMaintenance(ctx, to, m) }
+			r.operatorRequests = append(r.operatorRequests, retry)
+			return
+		}
+		if a := maintenance.Assess(r.maintenanceInput(), host); len(a.Blockers) > 0 && !m.Force {
+			answer(ctx, model.Errorf(model.CodeConflict, op, "not started, because it is not safe to stop %s: %s",
 				host.Name, strings.Join(slices.Concat(a.Blockers, a.Warnings), "; ")))
 			return
 		}
+		start = maintenanceStart{host.ID, ctx.Now().Add(propose.Timeout)}
+		r.starting = start
 	}
 	r.change(ctx, op, &messages.Command{Kind: &messages.Command_SetMaintenance{
 		SetMaintenance: &messages.SetMaintenance{Host: host.ID, Name: host.Name, DurationMs: m.DurationMs},
-	}}, answer)
+	}}, func(ctx *runtime.Context, _ uint64, err error) {
+		if r.starting == start {
+			r.starting = maintenanceStart{}
+		}
+		answer(ctx, err)
+	})
 }
 
 func (r *Repair) onListMaintenance(ctx *runtime.Context, to *actor.PID, m *messages.ListMaintenance) {

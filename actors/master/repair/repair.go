@@ -47,6 +47,7 @@ type Repair struct {
 	scans            map[uint64]*scan  // by volume
 	operatorRequests []operatorRequest // of operators, that wait for the catalog
 	awaitLog         []operatorRequest // that wait for the state of the log first
+	starting         maintenanceStart
 	log              *messages.DescribeLogReply
 	inDebt           [3]time.Time // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
