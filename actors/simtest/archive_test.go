@@ -48,6 +48,18 @@ func TestStory_WhatIsSaidToBeJournaledSurvivesTheNextMoment(t *testing.T) {
 	}
 }
 
+func TestStory_AStalledArchiveDelaysEachAttemptToDropAVolume(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 979, Nodes: 1, observe: observe})
+	p.journaled()
+	p.story.master().node.Stall(messages.ArchivePath, 30*time.Second)
+	for n := range 100 {
+		p.large("/models/a", fmt.Sprint("value ", n), 4000)
+	}
+	p.story.world.Run(30 * time.Second)
+	require.Empty(t, p.story.bad)
+	require.True(t, p.story.world.RunUntil(p.compacted, 5*time.Minute))
+}
+
 func TestStory_AVolumeIsNotDroppedBeforeTheJournalKnowsThatItIsEmpty(t *testing.T) {
 	for seed := range uint64(2) {
 		// The journal is slower than the sweep that deletes the copies of a dropped volume.

@@ -44,16 +44,18 @@ func exchangeOf(server, client *actor.PID, m messages.Headed) exchange {
 	return x
 }
 
-// observed turns the observer on for a seed. Scripted stories have no knobs and no observer: they may forge messages.
+// observed turns the observer on for a seed. Scripted stories must ask for it, because they may forge messages.
 func observed(p Params) Params {
 	if p.Knobs != nil {
-		p.observe = func(h *host, rt runtime.Runtime) vfs.FS {
-			o := newObserver(h, rt.FS())
-			sim.Observe(rt, o)
-			return o.reads
-		}
+		p.observe = observe
 	}
 	return p
+}
+
+func observe(h *host, rt runtime.Runtime) vfs.FS {
+	o := newObserver(h, rt.FS())
+	sim.Observe(rt, o)
+	return o.reads
 }
 
 func newObserver(h *host, disk vfs.FS) *observer {

@@ -147,6 +147,23 @@ func TestStory_AMasterHearsWhetherACopyIsSound(t *testing.T) {
 		"the master is told as of any damage")
 }
 
+func TestStory_ARepeatedVerifyOrderWaitsForTheRead(t *testing.T) {
+	p := newProbeOf(t, Params{Seed: 513, Nodes: 1, Still: true, observe: observe})
+	for n := range 100 {
+		p.large(fmt.Sprint("/models/", n), fmt.Sprint("value ", n), 4000)
+	}
+	p.story.world.Run(3 * time.Second)
+	row, cluster := p.sealedOf(model.TierCritical), p.story.master().catalog.Cluster()
+	order := &messages.VerifyCopy{
+		Header: &messages.Header{EpochGeneration: cluster.Generation, EpochTerm: cluster.Term}, Volume: row.Id,
+		Generation: row.Generation, ReplicaGen: replicaOn(row, p.host).ReplicaGen, SealedEnd: row.SealedEnd,
+	}
+	p.host.node.Stall(workerPath, 50*time.Millisecond) // so that both orders arrive before the read
+	p.send(workerPath, order)
+	assert.Nil(t, ask[*messages.VerifyCopyReply](p, workerPath, order).Error)
+	assert.Empty(t, p.story.bad)
+}
+
 // noScrub keeps the worker spoken to from reading copies by itself.
 func (p *probe) noScrub() {
 	p.send(workerPath, &messages.SettingsChanged{Settings: &messages.Settings{}})
