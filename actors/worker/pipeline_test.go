@@ -161,6 +161,15 @@ func TestPipeline_ACrashThatLosesABatchStopsTheVolumeAndBlamesNoPeer(t *testing.
 	}
 }
 
+func TestPipeline_MergesOnlyBatchesOfOneVolume(t *testing.T) {
+	batch := func(id, offset, end uint64) *transfer {
+		return &transfer{stream: stream{id, 1}, offset: offset, end: end, records: &messages.Envelope{}}
+	}
+	p := &pipeline{queue: []*transfer{batch(1, 0, 10), batch(2, 10, 30), batch(1, 10, 20)}}
+	assert.EqualValues(t, 20, p.dequeue(p.queue[0], 100).end)
+	assert.Equal(t, []*transfer{batch(2, 10, 30)}, p.queue, "the batch of the other volume must stay")
+}
+
 func TestPipeline_ASlowPeerFillsOnlyItsOwnWindowAndThenGetsMergedBatches(t *testing.T) {
 	writes := windowMessages.Default + 50
 	r := newPairRig(t, model.TierImportant, time.Minute)
