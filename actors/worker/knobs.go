@@ -17,6 +17,8 @@ var (
 	maxMergedBytes = runtime.NewKnob[uint64]("worker.maxMergedBytes", 256<<10, 4<<10)
 	// maxLagBytes limits how far a primary writes ahead of its slowest follower.
 	maxLagBytes = runtime.NewKnob[uint64]("worker.maxLagBytes", 32<<20, 1)
+	// resendTimeout is how long a pipeline keeps resending one batch to a follower that responds.
+	resendTimeout = runtime.NewKnob("worker.resendTimeout", 15*time.Second, time.Second)
 	// checkEvery is how often disks and followers are checked for timeouts.
 	checkEvery      = runtime.NewKnob("worker.checkEvery", 250*time.Millisecond, 20*time.Millisecond)
 	scanPageRecords = runtime.NewKnob("worker.scanPageRecords", 256, 1)

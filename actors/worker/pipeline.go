@@ -39,7 +39,8 @@ type transfer struct {
 	offset, end uint64
 	records     *messages.Envelope
 	since       time.Time // when it was queued
-	resent      bool
+	lostAt      time.Time // when the peer first reported it missing
+	resent      bool      // and perhaps still in transit
 }
 
 // lag is the part of a stream that the peer has not acknowledged.
@@ -187,18 +188,26 @@ func (p *pipeline) onReply(ctx *runtime.Context, m *messages.ReplicateRecordsRep
 }
 
 // resend sends a stream again from the offset that the peer expects. It returns false if the pipeline lacks that batch.
-// The peer reports a gap once for each later batch, so only the first report counts.
+// The peer reports a gap once for each later batch, so reports are ignored until the stream has been idle. A report
+// counts as progress, but only for resendTimeout: a path may drop all large packets.
 func (p *pipeline) resend(ctx *runtime.Context, s stream, offset uint64) bool {
 	i := slices.IndexFunc(p.flight, func(t *transfer) bool { return t.stream == s && t.offset == offset })
-	if i >= 0 && !p.flight[i].resent {
-		p.flight[i].resent = true
+	if i < 0 {
+		return false
+	}
+	lost := p.flight[i]
+	if lost.lostAt.IsZero() {
+		lost.lostAt = ctx.Now()
+	}
+	if !lost.resent && ctx.Now().Sub(lost.lostAt) < resendTimeout.Get(ctx) {
+		lost.resent, p.progressAt[s.volume] = true, ctx.Now()
 		for _, t := range p.flight[i:] {
 			if t.stream == s {
 				p.send(ctx, s, t.records)
 			}
 		}
 	}
-	return i >= 0
+	return true
 }
 
 // onCheck publishes the lag, and fails the streams that make no progress. Before that, a stream gets an empty
@@ -227,6 +236,9 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no progress in %v", p.ackTimeout)),
 			})
 		case idle > p.ackTimeout/3:
+			for _, t := range p.flight {
+				t.resent = t.resent && t.stream != s
+			}
 			p.send(ctx, s, &messages.ReplicateRecords{
 				Header: &messages.Header{}, Volume: s.volume, Generation: s.generation, Offset: l.sent, End: l.sent,
 			})

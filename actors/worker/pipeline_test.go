@@ -120,6 +120,21 @@ func TestPipeline_ResendsOnceForAllReportsOfAGap(t *testing.T) {
 	assert.Equal(t, 3+4, r.sent, "a batch was sent too often")
 }
 
+func TestPipeline_KeepsResendingToAFollowerThatResponds(t *testing.T) {
+	for losses, arrives := range map[int]bool{5: true, 100: false} {
+		r := newPairRig(t, model.TierCritical, time.Second)
+		request, gap := r.appendAndLose(), false
+		r.world.Tap(func(_, _ model.NodeID, message string, _ int) {
+			gap = gap || message == "tiercel.v1.ReplicateRecordsReply"
+		})
+		for n := 0; n < losses && r.world.RunUntil(func() bool { return gap }, time.Second); n++ {
+			r.loseMessages()
+			gap = false
+		}
+		assert.Equal(t, arrives, r.outcome(request).Error == nil, "after %d losses", losses)
+	}
+}
+
 func TestPipeline_AsksAgainForALostAcknowledgement(t *testing.T) {
 	r := newPairRig(t, model.TierCritical, time.Second)
 	m := r.appending(1)

@@ -47,6 +47,7 @@ type rangeReader struct {
 	at, ahead cursor // of the next read; of the next prefetch
 	end       uint64
 	remote    *fetch.Reader // nil until there is something to prefetch
+	begun     bool          // it has delivered bytes
 }
 
 // Read implements io.Reader.
@@ -58,11 +59,12 @@ func (r *rangeReader) Read(p []byte) (int, error) {
 	if r.at.offset+n < r.end {
 		r.prefetch()
 	}
-	read := extentRead{extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote}
+	read := extentRead{extent: r.at.rest[0], from: r.at.within, to: r.at.within + n, remote: r.remote, begun: r.begun}
 	if _, err := r.client.readExtent(r.ctx, read, p[:0]); err != nil {
 		return 0, err
 	}
 	r.at.skip(n)
+	r.begun = true
 	if r.remote != nil {
 		r.remote.Advance(r.ctx, r.at.offset)
 	}

@@ -7,11 +7,16 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"tiercel/cluster/model"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 )
+
+// resumeTimeout is how long a download that has begun retries after a timeout. Its client can no longer get an error
+// response, so a failure would cut it.
+const resumeTimeout = 30 * time.Second
 
 // extentRead is a read of the bytes [from, to) of an extent.
 type extentRead struct {
@@ -19,6 +24,7 @@ type extentRead struct {
 	from, to      uint64
 	remote        *fetch.Reader // nil: it belongs to no sequential read
 	retry, direct bool          // see fetch.Source
+	begun         bool          // its reader has delivered bytes
 }
 
 // ReadExtent appends the verified content bytes [from, to) of an extent to dst. It reads this node's copy, or else the
@@ -45,13 +51,17 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 	e := read.extent
 	row := c.holders.of(e.Volume)
 	var silent []string
+	var failedAt time.Time
 	for ; ; read.retry = true {
 		out, err := c.readCopies(ctx, row, read, dst)
 		if err == nil || model.CodeOf(err) == model.CodeInvalidArgument || isLost(row, e) || ctx.Err() != nil {
 			return out, err
 		}
-		tried := memberNodes(row)
-		if !read.retry || errors.Is(err, context.DeadlineExceeded) { // after a long wait, the row is old again
+		if !read.retry {
+			failedAt = c.fetcher.Now()
+		}
+		tried, timedOut := memberNodes(row), errors.Is(err, context.DeadlineExceeded)
+		if !read.retry || timedOut { // after a long wait, the row is old again
 			r, askErr := c.describeVolume(ctx, e.Volume)
 			switch {
 			case askErr != nil || len(r.Volumes) == 0 && r.Unchecked: // this node's catalog may be behind
@@ -65,7 +75,8 @@ func (c *Client) readExtent(ctx context.Context, read extentRead, dst []byte) ([
 			}
 		}
 		unchanged := slices.Equal(tried, memberNodes(row)) && !isLost(row, e)
-		if read.retry || unchanged && !c.worthRetry(err, tried, silent) {
+		resumes := read.begun && timedOut && c.fetcher.Now().Sub(failedAt) < resumeTimeout
+		if read.retry && !resumes || unchanged && !c.worthRetry(err, tried, silent) {
 			return dst, stranded(err, row, silent)
 		}
 	}

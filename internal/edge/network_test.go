@@ -116,6 +116,25 @@ func TestNetwork_ReadsFailOverOrFailWithoutWaitingForEachOther(t *testing.T) {
 	})
 }
 
+func TestNetwork_ADownloadOfTheOnlyCopyEndsOnlyWithoutProgress(t *testing.T) {
+	onNetwork(t, 0, func(t *testing.T, n *network) {
+		n.catalog.Volumes[0], n.a.rate = on(1, "a"), mib
+		n.holders.learn(n.catalog)
+		download := func(outages ...time.Duration) error {
+			done := make(chan error)
+			go func() { done <- n.download(t.Context(), n.file(64*mib), 0, 64*mib, 0) }()
+			for _, outage := range outages {
+				elapse(t.Context(), 15*time.Second)
+				n.locked(func() { n.a.downUntil = time.Now().Add(outage) })
+				elapse(t.Context(), outage)
+			}
+			return <-done
+		}
+		assert.NoError(t, download(25*time.Second, 25*time.Second, 25*time.Second))
+		assert.Equal(t, model.CodeUnavailable, model.CodeOf(download(2*resumeTimeout)))
+	})
+}
+
 func TestNetwork_SmallReadsDoNotWaitForDownloads(t *testing.T) {
 	onNetwork(t, 0, func(t *testing.T, n *network) {
 		files := n.files(32, 8*mib)

@@ -81,6 +81,9 @@ func New(cfg Config, send Send) *Fetcher {
 	return f
 }
 
+// Now returns the time of Config.Env.
+func (f *Fetcher) Now() time.Time { return f.cfg.Env.Now() }
+
 // Stats returns the current counts.
 func (f *Fetcher) Stats() Stats {
 	f.mu.Lock()
