@@ -23,8 +23,9 @@ import (
 
 // Server answers HTTP for one node. Make one with New.
 type Server struct {
-	env  *request.Env
-	http *fasthttp.Server
+	pacer connection.Pacer
+	env   *request.Env
+	http  *fasthttp.Server
 
 	allMetrics *prometheus.Registry // Config.Registry and the tenants
 
@@ -48,6 +49,7 @@ func New(cfg Config, gw Gateway) *Server {
 		func() float64 { return float64(s.env.InFlight.Load()) },
 		func() float64 { return float64(s.connections()) })
 	s.malformed = s.env.Meters.Route("malformed", "any")
+	s.pacer.PeerBytes = s.env.Config.PeerBytes
 	s.hubRoutes = s.newHubRoutes()
 	s.http = s.newServer(s.buildRouter(), s.expect, s.malformedRequest)
 	return s
@@ -107,6 +109,7 @@ func (s *Server) serve(name string, own *connection.Listener, server *fasthttp.S
 	}
 	s.listeners, s.servers = append(s.listeners, own), append(s.servers, server)
 	s.mu.Unlock()
+	own.Pacer = &s.pacer
 	go own.Recheck(s.env.Base)
 	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, own.Addr(), err)

@@ -49,6 +49,8 @@ type Config struct {
 	Node Node
 	// NodeID identifies this node to clients.
 	NodeID string
+	// PeerBytes returns the bytes of content that this node has sent to other nodes; nil: none.
+	PeerBytes func() uint64
 
 	// MaxHeaderBytes bounds the request line and all headers; it is also the
 	// read buffer of each connection. Default 24 KiB: metadata and a path at
@@ -112,6 +114,9 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.MasterTerm == nil {
 		c.MasterTerm = func() uint64 { return 0 }
+	}
+	if c.PeerBytes == nil {
+		c.PeerBytes = func() uint64 { return 0 }
 	}
 	orInt(&c.ScrapeTimeout, 250*time.Millisecond)
 	orInt(&c.MaxHeaderBytes, 24<<10)

@@ -51,6 +51,9 @@ type Conn struct {
 	uploading atomic.Bool // the handler has read a body from the socket, and has not returned
 	hungUpAt  time.Time   // when cancelAbandoned first saw the connection closed
 
+	downloading atomic.Bool // the current response has reached downloadBytes
+	tracked     atomic.Bool // by the Pacer
+
 	Meter meters.Meter
 }
 
@@ -103,7 +106,10 @@ func (c *Conn) EndBody() {
 }
 
 // BeginResponse starts the measure of what is written.
-func (c *Conn) BeginResponse() { c.out.waited, c.out.bytes = 0, 0 }
+func (c *Conn) BeginResponse() {
+	c.out.waited, c.out.bytes = 0, 0
+	c.downloading.Store(false)
+}
 
 func (c *Conn) Read(p []byte) (int, error) {
 	if !c.pacing {
@@ -145,6 +151,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 }
 
 func (c *Conn) Write(p []byte) (int, error) {
+	if c.out.bytes+int64(len(p)) >= downloadBytes {
+		c.owner.Pacer.track(c)
+	}
 	written := 0
 	silent := time.Now() // since then the client has taken nothing
 	c.Session.BeginWait(admission.Writing, silent)

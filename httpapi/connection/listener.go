@@ -22,6 +22,7 @@ import (
 // there is none, the new connection gets a normal API error.
 type Listener struct {
 	net.Listener
+	Pacer  *Pacer // nil: downloads are not paced; set before Accept
 	limits *backend.Config
 	met    *meters.Metrics
 	refuse func() []byte // a whole HTTP response

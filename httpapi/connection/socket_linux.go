@@ -1,6 +1,7 @@
 package connection
 
 import (
+	"math"
 	"net"
 	"syscall"
 
@@ -11,21 +12,46 @@ import (
 // It shows the progress of a slow client: Linux continues a blocked write only once a third of the send buffer is free,
 // which may be more than a megabyte and take minutes.
 func queued(c net.Conn) int {
-	socket, ok := c.(syscall.Conn)
-	if !ok {
-		return noProgress
-	}
-	raw, err := socket.SyscallConn()
-	if err != nil {
-		return noProgress
-	}
 	n := noProgress
-	if err := raw.Control(func(fd uintptr) {
-		if q, err := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ); err == nil {
+	withSocket(c, func(fd int) {
+		if q, err := unix.IoctlGetInt(fd, unix.SIOCOUTQ); err == nil {
 			n = q
 		}
-	}); err != nil {
-		return noProgress
-	}
+	})
 	return n
+}
+
+// sendStateOf returns the zero value if c is closed.
+func sendStateOf(c net.Conn) (s sendState) {
+	withSocket(c, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			s.delivered, s.segmentBytes = info.Delivered, int(info.Snd_mss)
+			s.pending = info.Unacked > 0 || info.Notsent_bytes > 0
+		}
+		// Package unix has no call for this array of uint32. Ucred has three, and the third is SK_MEMINFO_WMEM_ALLOC.
+		if memory, err := unix.GetsockoptUcred(fd, unix.SOL_SOCKET, unix.SO_MEMINFO); err == nil {
+			s.queuedBytes = int(memory.Gid)
+		}
+	})
+	return s
+}
+
+// limitRate makes the kernel pace c. A rate of 0 lifts the limit.
+func limitRate(c net.Conn, bytesPerSecond int64) {
+	if bytesPerSecond == 0 || bytesPerSecond > math.MaxInt32 {
+		bytesPerSecond = -1
+	}
+	withSocket(c, func(fd int) {
+		// Some sandboxes lack the option. Connections then share the link as TCP does.
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, int(bytesPerSecond))
+	})
+}
+
+// withSocket calls f if c is an open socket.
+func withSocket(c net.Conn, f func(fd int)) {
+	if socket, ok := c.(syscall.Conn); ok {
+		if raw, err := socket.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // fails only if c is closed
+		}
+	}
 }

@@ -11,7 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
+	"tiercel/cluster/pace"
 	"tiercel/httpapi/backend"
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/meters"
@@ -73,4 +75,30 @@ func writeToFull(t *testing.T, stall time.Duration, taking bool) error {
 		assert.Equal(t, 10, n)
 	}
 	return err
+}
+
+func TestPacer_CountsADownloadAndLiftsItsLimitAtTheNextResponse(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	below, err := net.Dial("tcp", ln.Addr().String())
+	require.NoError(t, err)
+	defer below.Close()
+	limit := func() (rate int) {
+		withSocket(below, func(fd int) { rate, _ = unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE) })
+		return rate
+	}
+	d, unlimited := &download{conn: &Conn{Conn: below}}, limit()
+	new(Pacer).track(d.conn)
+	d.setLimit(1 << 20)
+	_, err = below.Write([]byte("content"))
+	require.NoError(t, err)
+
+	var egress pace.Egress
+	d.sample(&egress)
+	assert.Equal(t, 1<<20, limit())
+	d.conn.BeginResponse()
+	d.sample(&egress)
+	assert.Equal(t, unlimited, limit())
+	assert.Equal(t, 1, egress.Downloads)
 }

@@ -6,3 +6,7 @@ import "net"
 
 // queued is known only on Linux. Elsewhere, only written bytes count as progress.
 func queued(net.Conn) int { return noProgress }
+
+// Downloads are paced only on Linux.
+func sendStateOf(net.Conn) sendState { return sendState{} }
+func limitRate(net.Conn, int64)      {}

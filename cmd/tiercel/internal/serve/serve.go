@@ -200,10 +200,17 @@ func (s *serving) open(ctx context.Context) error {
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
-		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID),
+		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes,
 	}), s.client)
 	_, err = actors.Start(s.node, s.data, s.options())
 	return err
+}
+
+func (s *serving) peerBytes() (sent uint64) {
+	for _, t := range s.node.Transfers() {
+		sent += t.SentBytes
+	}
+	return sent
 }
 
 func (s *serving) options() actors.Options {

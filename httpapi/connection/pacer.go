@@ -1,0 +1,125 @@
+package connection
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/pace"
+)
+
+// downloadBytes is the size from which a response counts as a download.
+const downloadBytes = 128 << 10
+
+// Pacer applies pace.Downloads to the connections of all listeners of a node. The kernel enforces the limit, so it
+// covers the bytes in a socket's buffer, and no response waits for another. A Pacer has a goroutine only while there
+// are downloads.
+type Pacer struct {
+	// PeerBytes returns the bytes of content that the node has sent to other nodes.
+	PeerBytes func() uint64
+
+	limit atomic.Int64 // bytes per second; 0: none
+
+	mu      sync.Mutex
+	added   []*download // since the last sample
+	running bool
+}
+
+// download is a connection that a Pacer tracks.
+type download struct {
+	conn      *Conn
+	delivered uint32 // at the last sample
+	limit     int64  // of its socket
+}
+
+// sendState is what the kernel knows about the sending side of a socket.
+type sendState struct {
+	delivered    uint32 // segments that the client has received; wraps around
+	segmentBytes int
+	queuedBytes  int  // waiting for the network interface
+	pending      bool // some bytes are not acknowledged
+}
+
+func (d *download) setLimit(limit int64) {
+	if limit != d.limit {
+		d.limit = limit
+		limitRate(d.conn.Conn, limit)
+	}
+}
+
+// track adds a connection that writes a download, unless its client is on this host. p may be nil.
+func (p *Pacer) track(c *Conn) {
+	c.downloading.Store(true)
+	if p == nil || c.tracked.Swap(true) || onSameHost(c) {
+		return
+	}
+	d := &download{conn: c, delivered: sendStateOf(c.Conn).delivered}
+	d.setLimit(p.limit.Load())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.added = append(p.added, d)
+	if !p.running {
+		p.running = true
+		go p.run()
+	}
+}
+
+func onSameHost(c *Conn) bool {
+	local, _ := c.LocalAddr().(*net.TCPAddr)
+	remote, _ := c.RemoteAddr().(*net.TCPAddr)
+	return local == nil || remote == nil || remote.IP.IsLoopback() || remote.IP.Equal(local.IP)
+}
+
+// run adjusts the limit until no download is left.
+func (p *Pacer) run() {
+	var rule pace.Downloads
+	var lastLag time.Duration
+	last, lastSent := time.Now(), p.PeerBytes()
+	for downloads := p.adopt(nil); len(downloads) > 0; downloads = p.adopt(downloads) {
+		time.Sleep(pace.SampleEvery)
+		downloads = p.adopt(downloads)
+		now, sent := time.Now(), p.PeerBytes()
+		egress := pace.Egress{PeerRate: float64(sent-lastSent) / now.Sub(last).Seconds()}
+		var bytes float64
+		var lag time.Duration // mean delay until a socket is read, which is long on a busy CPU
+		downloads = slices.DeleteFunc(downloads, func(d *download) bool {
+			lag += time.Since(now) / time.Duration(len(downloads))
+			delivered, active := d.sample(&egress)
+			bytes += delivered
+			return !active
+		})
+		egress.DownloadRate = bytes / (now.Sub(last) + lag - lastLag).Seconds()
+		rule, last, lastLag, lastSent = rule.Next(egress), now, lag, sent
+		p.limit.Store(int64(rule.Limit))
+		for _, d := range downloads {
+			d.setLimit(int64(rule.Limit))
+		}
+	}
+}
+
+// adopt appends the new downloads. If the result is empty, run must return.
+func (p *Pacer) adopt(downloads []*download) []*download {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	downloads, p.added = append(downloads, p.added...), nil
+	p.running = len(downloads) > 0
+	return downloads
+}
+
+// sample returns the bytes delivered since the last call, and counts an active download in egress. It lifts the limit
+// of a download that is idle or has ended.
+func (d *download) sample(egress *pace.Egress) (bytes float64, active bool) {
+	s := sendStateOf(d.conn.Conn)
+	bytes = float64(s.delivered-d.delivered) * float64(s.segmentBytes)
+	d.delivered = s.delivered
+	if !d.conn.downloading.Load() || bytes == 0 && !s.pending {
+		d.setLimit(0)
+		d.conn.tracked.Store(false)
+		return bytes, false
+	}
+	egress.Downloads++
+	egress.QueuedBytes += s.queuedBytes
+	return bytes, true
+}
