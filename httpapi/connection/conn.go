@@ -154,6 +154,9 @@ func (c *Conn) Write(p []byte) (int, error) {
 	if c.out.bytes+int64(len(p)) >= downloadBytes {
 		c.owner.Pacer.track(c)
 	}
+	if c.out.bytes%yieldBytes+int64(len(p)) >= yieldBytes {
+		yieldCPU()
+	}
 	written := 0
 	silent := time.Now() // since then the client has taken nothing
 	c.Session.BeginWait(admission.Writing, silent)
