@@ -289,6 +289,161 @@ func (x *ProposeReply) GetProposals() []uint64 {
 	return nil
 }
 
+// Gateway -> the log of each voter. With items, a leader that reports an index also has its catalog send a LookupReply.
+type PollLeader struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Items         []*LookupItem          `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollLeader) Reset() {
+	*x = PollLeader{}
+	mi := &file_messages_log_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollLeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollLeader) ProtoMessage() {}
+
+func (x *PollLeader) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_log_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollLeader.ProtoReflect.Descriptor instead.
+func (*PollLeader) Descriptor() ([]byte, []int) {
+	return file_messages_log_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *PollLeader) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *PollLeader) GetItems() []*LookupItem {
+	if x != nil {
+		return x.Items
+	}
+	return nil
+}
+
+type PollLeaderReply struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Node       string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	RaftId     uint64                 `protobuf:"varint,3,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	Generation uint64                 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
+	Term       uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	Leader     uint64                 `protobuf:"varint,6,opt,name=leader,proto3" json:"leader,omitempty"` // Raft id of the leader that this node follows, or 0
+	// From a leader that serves reads. The index is valid only if a majority of these voters follows that leader.
+	Index         uint64  `protobuf:"varint,7,opt,name=index,proto3" json:"index,omitempty"`
+	Voters        []*Peer `protobuf:"bytes,8,rep,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PollLeaderReply) Reset() {
+	*x = PollLeaderReply{}
+	mi := &file_messages_log_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PollLeaderReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PollLeaderReply) ProtoMessage() {}
+
+func (x *PollLeaderReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_log_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PollLeaderReply.ProtoReflect.Descriptor instead.
+func (*PollLeaderReply) Descriptor() ([]byte, []int) {
+	return file_messages_log_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PollLeaderReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *PollLeaderReply) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *PollLeaderReply) GetRaftId() uint64 {
+	if x != nil {
+		return x.RaftId
+	}
+	return 0
+}
+
+func (x *PollLeaderReply) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *PollLeaderReply) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *PollLeaderReply) GetLeader() uint64 {
+	if x != nil {
+		return x.Leader
+	}
+	return 0
+}
+
+func (x *PollLeaderReply) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *PollLeaderReply) GetVoters() []*Peer {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
+// Gateway -> the master's log, which confirms the index with a majority itself.
 type ReadIndex struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -298,7 +453,7 @@ type ReadIndex struct {
 
 func (x *ReadIndex) Reset() {
 	*x = ReadIndex{}
-	mi := &file_messages_log_proto_msgTypes[4]
+	mi := &file_messages_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +465,7 @@ func (x *ReadIndex) String() string {
 func (*ReadIndex) ProtoMessage() {}
 
 func (x *ReadIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[4]
+	mi := &file_messages_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +478,7 @@ func (x *ReadIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndex.ProtoReflect.Descriptor instead.
 func (*ReadIndex) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{4}
+	return file_messages_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReadIndex) GetHeader() *Header {
@@ -345,7 +500,7 @@ type ReadIndexReply struct {
 
 func (x *ReadIndexReply) Reset() {
 	*x = ReadIndexReply{}
-	mi := &file_messages_log_proto_msgTypes[5]
+	mi := &file_messages_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +512,7 @@ func (x *ReadIndexReply) String() string {
 func (*ReadIndexReply) ProtoMessage() {}
 
 func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[5]
+	mi := &file_messages_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +525,7 @@ func (x *ReadIndexReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexReply.ProtoReflect.Descriptor instead.
 func (*ReadIndexReply) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{5}
+	return file_messages_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReadIndexReply) GetHeader() *Header {
@@ -416,7 +571,7 @@ type LeadershipChanged struct {
 
 func (x *LeadershipChanged) Reset() {
 	*x = LeadershipChanged{}
-	mi := &file_messages_log_proto_msgTypes[6]
+	mi := &file_messages_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +583,7 @@ func (x *LeadershipChanged) String() string {
 func (*LeadershipChanged) ProtoMessage() {}
 
 func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[6]
+	mi := &file_messages_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +596,7 @@ func (x *LeadershipChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeadershipChanged.ProtoReflect.Descriptor instead.
 func (*LeadershipChanged) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{6}
+	return file_messages_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LeadershipChanged) GetLeader() string {
@@ -510,7 +665,7 @@ type RaftMessages struct {
 
 func (x *RaftMessages) Reset() {
 	*x = RaftMessages{}
-	mi := &file_messages_log_proto_msgTypes[7]
+	mi := &file_messages_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +677,7 @@ func (x *RaftMessages) String() string {
 func (*RaftMessages) ProtoMessage() {}
 
 func (x *RaftMessages) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[7]
+	mi := &file_messages_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +690,7 @@ func (x *RaftMessages) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessages.ProtoReflect.Descriptor instead.
 func (*RaftMessages) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{7}
+	return file_messages_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RaftMessages) GetClusterId() string {
@@ -691,7 +846,7 @@ type Superseded struct {
 
 func (x *Superseded) Reset() {
 	*x = Superseded{}
-	mi := &file_messages_log_proto_msgTypes[8]
+	mi := &file_messages_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -703,7 +858,7 @@ func (x *Superseded) String() string {
 func (*Superseded) ProtoMessage() {}
 
 func (x *Superseded) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[8]
+	mi := &file_messages_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -716,7 +871,7 @@ func (x *Superseded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Superseded.ProtoReflect.Descriptor instead.
 func (*Superseded) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{8}
+	return file_messages_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Superseded) GetClusterId() string {
@@ -760,7 +915,7 @@ type StandbyMatch struct {
 
 func (x *StandbyMatch) Reset() {
 	*x = StandbyMatch{}
-	mi := &file_messages_log_proto_msgTypes[9]
+	mi := &file_messages_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +927,7 @@ func (x *StandbyMatch) String() string {
 func (*StandbyMatch) ProtoMessage() {}
 
 func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[9]
+	mi := &file_messages_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +940,7 @@ func (x *StandbyMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StandbyMatch.ProtoReflect.Descriptor instead.
 func (*StandbyMatch) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{9}
+	return file_messages_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StandbyMatch) GetStanding() bool {
@@ -822,7 +977,7 @@ type LogMembers struct {
 
 func (x *LogMembers) Reset() {
 	*x = LogMembers{}
-	mi := &file_messages_log_proto_msgTypes[10]
+	mi := &file_messages_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +989,7 @@ func (x *LogMembers) String() string {
 func (*LogMembers) ProtoMessage() {}
 
 func (x *LogMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[10]
+	mi := &file_messages_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +1002,7 @@ func (x *LogMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMembers.ProtoReflect.Descriptor instead.
 func (*LogMembers) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{10}
+	return file_messages_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LogMembers) GetPeers() []*Peer {
@@ -892,7 +1047,7 @@ type ChangeVoters struct {
 
 func (x *ChangeVoters) Reset() {
 	*x = ChangeVoters{}
-	mi := &file_messages_log_proto_msgTypes[11]
+	mi := &file_messages_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -904,7 +1059,7 @@ func (x *ChangeVoters) String() string {
 func (*ChangeVoters) ProtoMessage() {}
 
 func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[11]
+	mi := &file_messages_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -917,7 +1072,7 @@ func (x *ChangeVoters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVoters.ProtoReflect.Descriptor instead.
 func (*ChangeVoters) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{11}
+	return file_messages_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeVoters) GetHeader() *Header {
@@ -965,7 +1120,7 @@ type ChangeVotersReply struct {
 
 func (x *ChangeVotersReply) Reset() {
 	*x = ChangeVotersReply{}
-	mi := &file_messages_log_proto_msgTypes[12]
+	mi := &file_messages_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +1132,7 @@ func (x *ChangeVotersReply) String() string {
 func (*ChangeVotersReply) ProtoMessage() {}
 
 func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[12]
+	mi := &file_messages_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +1145,7 @@ func (x *ChangeVotersReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVotersReply.ProtoReflect.Descriptor instead.
 func (*ChangeVotersReply) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{12}
+	return file_messages_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeVotersReply) GetHeader() *Header {
@@ -1016,7 +1171,7 @@ type DescribeLog struct {
 
 func (x *DescribeLog) Reset() {
 	*x = DescribeLog{}
-	mi := &file_messages_log_proto_msgTypes[13]
+	mi := &file_messages_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1183,7 @@ func (x *DescribeLog) String() string {
 func (*DescribeLog) ProtoMessage() {}
 
 func (x *DescribeLog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[13]
+	mi := &file_messages_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1196,7 @@ func (x *DescribeLog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLog.ProtoReflect.Descriptor instead.
 func (*DescribeLog) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{13}
+	return file_messages_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DescribeLog) GetHeader() *Header {
@@ -1068,7 +1223,7 @@ type DescribeLogReply struct {
 
 func (x *DescribeLogReply) Reset() {
 	*x = DescribeLogReply{}
-	mi := &file_messages_log_proto_msgTypes[14]
+	mi := &file_messages_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1235,7 @@ func (x *DescribeLogReply) String() string {
 func (*DescribeLogReply) ProtoMessage() {}
 
 func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[14]
+	mi := &file_messages_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1248,7 @@ func (x *DescribeLogReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeLogReply.ProtoReflect.Descriptor instead.
 func (*DescribeLogReply) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{14}
+	return file_messages_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DescribeLogReply) GetHeader() *Header {
@@ -1173,7 +1328,7 @@ type LogProgress struct {
 
 func (x *LogProgress) Reset() {
 	*x = LogProgress{}
-	mi := &file_messages_log_proto_msgTypes[15]
+	mi := &file_messages_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1185,7 +1340,7 @@ func (x *LogProgress) String() string {
 func (*LogProgress) ProtoMessage() {}
 
 func (x *LogProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[15]
+	mi := &file_messages_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1198,7 +1353,7 @@ func (x *LogProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogProgress.ProtoReflect.Descriptor instead.
 func (*LogProgress) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{15}
+	return file_messages_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LogProgress) GetRaftId() uint64 {
@@ -1253,7 +1408,7 @@ type TransferLeadership struct {
 
 func (x *TransferLeadership) Reset() {
 	*x = TransferLeadership{}
-	mi := &file_messages_log_proto_msgTypes[16]
+	mi := &file_messages_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1420,7 @@ func (x *TransferLeadership) String() string {
 func (*TransferLeadership) ProtoMessage() {}
 
 func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[16]
+	mi := &file_messages_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1433,7 @@ func (x *TransferLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadership.ProtoReflect.Descriptor instead.
 func (*TransferLeadership) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{16}
+	return file_messages_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TransferLeadership) GetHeader() *Header {
@@ -1305,7 +1460,7 @@ type TransferLeadershipReply struct {
 
 func (x *TransferLeadershipReply) Reset() {
 	*x = TransferLeadershipReply{}
-	mi := &file_messages_log_proto_msgTypes[17]
+	mi := &file_messages_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1472,7 @@ func (x *TransferLeadershipReply) String() string {
 func (*TransferLeadershipReply) ProtoMessage() {}
 
 func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_log_proto_msgTypes[17]
+	mi := &file_messages_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1485,7 @@ func (x *TransferLeadershipReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipReply.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipReply) Descriptor() ([]byte, []int) {
-	return file_messages_log_proto_rawDescGZIP(), []int{17}
+	return file_messages_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransferLeadershipReply) GetHeader() *Header {
@@ -1352,7 +1507,7 @@ var File_messages_log_proto protoreflect.FileDescriptor
 const file_messages_log_proto_rawDesc = "" +
 	"\n" +
 	"\x12messages/log.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/envelope.proto\x1a\x15messages/member.proto\x1a\x14messages/watch.proto\"\xee\x01\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/commands.proto\x1a\x17messages/envelope.proto\x1a\x15messages/member.proto\x1a\x14messages/watch.proto\"\xee\x01\n" +
 	"\tCandidate\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\x12\x12\n" +
@@ -1378,7 +1533,22 @@ const file_messages_log_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\adropped\x18\x02 \x01(\bR\adropped\x12'\n" +
 	"\x05error\x18\x03 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x1c\n" +
-	"\tproposals\x18\x04 \x03(\x04R\tproposals\"7\n" +
+	"\tproposals\x18\x04 \x03(\x04R\tproposals\"f\n" +
+	"\n" +
+	"PollLeader\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12,\n" +
+	"\x05items\x18\x02 \x03(\v2\x16.tiercel.v1.LookupItemR\x05items\"\xf6\x01\n" +
+	"\x0fPollLeaderReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
+	"\araft_id\x18\x03 \x01(\x04R\x06raftId\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x04 \x01(\x04R\n" +
+	"generation\x12\x12\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06leader\x18\x06 \x01(\x04R\x06leader\x12\x14\n" +
+	"\x05index\x18\a \x01(\x04R\x05index\x12(\n" +
+	"\x06voters\x18\b \x03(\v2\x10.tiercel.v1.PeerR\x06voters\"7\n" +
 	"\tReadIndex\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\"\x8f\x01\n" +
 	"\x0eReadIndexReply\x12*\n" +
@@ -1491,59 +1661,66 @@ func file_messages_log_proto_rawDescGZIP() []byte {
 	return file_messages_log_proto_rawDescData
 }
 
-var file_messages_log_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_messages_log_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_messages_log_proto_goTypes = []any{
 	(*Candidate)(nil),               // 0: tiercel.v1.Candidate
 	(*CandidateRanks)(nil),          // 1: tiercel.v1.CandidateRanks
 	(*Propose)(nil),                 // 2: tiercel.v1.Propose
 	(*ProposeReply)(nil),            // 3: tiercel.v1.ProposeReply
-	(*ReadIndex)(nil),               // 4: tiercel.v1.ReadIndex
-	(*ReadIndexReply)(nil),          // 5: tiercel.v1.ReadIndexReply
-	(*LeadershipChanged)(nil),       // 6: tiercel.v1.LeadershipChanged
-	(*RaftMessages)(nil),            // 7: tiercel.v1.RaftMessages
-	(*Superseded)(nil),              // 8: tiercel.v1.Superseded
-	(*StandbyMatch)(nil),            // 9: tiercel.v1.StandbyMatch
-	(*LogMembers)(nil),              // 10: tiercel.v1.LogMembers
-	(*ChangeVoters)(nil),            // 11: tiercel.v1.ChangeVoters
-	(*ChangeVotersReply)(nil),       // 12: tiercel.v1.ChangeVotersReply
-	(*DescribeLog)(nil),             // 13: tiercel.v1.DescribeLog
-	(*DescribeLogReply)(nil),        // 14: tiercel.v1.DescribeLogReply
-	(*LogProgress)(nil),             // 15: tiercel.v1.LogProgress
-	(*TransferLeadership)(nil),      // 16: tiercel.v1.TransferLeadership
-	(*TransferLeadershipReply)(nil), // 17: tiercel.v1.TransferLeadershipReply
-	nil,                             // 18: tiercel.v1.Candidate.TermsEntry
-	(*Header)(nil),                  // 19: tiercel.v1.Header
-	(*Command)(nil),                 // 20: tiercel.v1.Command
-	(*Error)(nil),                   // 21: tiercel.v1.Error
-	(*Election)(nil),                // 22: tiercel.v1.Election
-	(*Peer)(nil),                    // 23: tiercel.v1.Peer
+	(*PollLeader)(nil),              // 4: tiercel.v1.PollLeader
+	(*PollLeaderReply)(nil),         // 5: tiercel.v1.PollLeaderReply
+	(*ReadIndex)(nil),               // 6: tiercel.v1.ReadIndex
+	(*ReadIndexReply)(nil),          // 7: tiercel.v1.ReadIndexReply
+	(*LeadershipChanged)(nil),       // 8: tiercel.v1.LeadershipChanged
+	(*RaftMessages)(nil),            // 9: tiercel.v1.RaftMessages
+	(*Superseded)(nil),              // 10: tiercel.v1.Superseded
+	(*StandbyMatch)(nil),            // 11: tiercel.v1.StandbyMatch
+	(*LogMembers)(nil),              // 12: tiercel.v1.LogMembers
+	(*ChangeVoters)(nil),            // 13: tiercel.v1.ChangeVoters
+	(*ChangeVotersReply)(nil),       // 14: tiercel.v1.ChangeVotersReply
+	(*DescribeLog)(nil),             // 15: tiercel.v1.DescribeLog
+	(*DescribeLogReply)(nil),        // 16: tiercel.v1.DescribeLogReply
+	(*LogProgress)(nil),             // 17: tiercel.v1.LogProgress
+	(*TransferLeadership)(nil),      // 18: tiercel.v1.TransferLeadership
+	(*TransferLeadershipReply)(nil), // 19: tiercel.v1.TransferLeadershipReply
+	nil,                             // 20: tiercel.v1.Candidate.TermsEntry
+	(*Header)(nil),                  // 21: tiercel.v1.Header
+	(*Command)(nil),                 // 22: tiercel.v1.Command
+	(*Error)(nil),                   // 23: tiercel.v1.Error
+	(*LookupItem)(nil),              // 24: tiercel.v1.LookupItem
+	(*Peer)(nil),                    // 25: tiercel.v1.Peer
+	(*Election)(nil),                // 26: tiercel.v1.Election
 }
 var file_messages_log_proto_depIdxs = []int32{
-	18, // 0: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
+	20, // 0: tiercel.v1.Candidate.terms:type_name -> tiercel.v1.Candidate.TermsEntry
 	0,  // 1: tiercel.v1.CandidateRanks.candidates:type_name -> tiercel.v1.Candidate
-	19, // 2: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
-	20, // 3: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
-	19, // 4: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
-	21, // 5: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
-	19, // 6: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
-	19, // 7: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
-	21, // 8: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
-	22, // 9: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
-	23, // 10: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
-	19, // 11: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
-	19, // 12: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
-	21, // 13: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
-	19, // 14: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
-	19, // 15: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
-	15, // 16: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
-	19, // 17: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
-	19, // 18: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
-	21, // 19: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
-	20, // [20:20] is the sub-list for method output_type
-	20, // [20:20] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	21, // 2: tiercel.v1.Propose.header:type_name -> tiercel.v1.Header
+	22, // 3: tiercel.v1.Propose.commands:type_name -> tiercel.v1.Command
+	21, // 4: tiercel.v1.ProposeReply.header:type_name -> tiercel.v1.Header
+	23, // 5: tiercel.v1.ProposeReply.error:type_name -> tiercel.v1.Error
+	21, // 6: tiercel.v1.PollLeader.header:type_name -> tiercel.v1.Header
+	24, // 7: tiercel.v1.PollLeader.items:type_name -> tiercel.v1.LookupItem
+	21, // 8: tiercel.v1.PollLeaderReply.header:type_name -> tiercel.v1.Header
+	25, // 9: tiercel.v1.PollLeaderReply.voters:type_name -> tiercel.v1.Peer
+	21, // 10: tiercel.v1.ReadIndex.header:type_name -> tiercel.v1.Header
+	21, // 11: tiercel.v1.ReadIndexReply.header:type_name -> tiercel.v1.Header
+	23, // 12: tiercel.v1.ReadIndexReply.error:type_name -> tiercel.v1.Error
+	26, // 13: tiercel.v1.LeadershipChanged.election:type_name -> tiercel.v1.Election
+	25, // 14: tiercel.v1.LogMembers.peers:type_name -> tiercel.v1.Peer
+	21, // 15: tiercel.v1.ChangeVoters.header:type_name -> tiercel.v1.Header
+	21, // 16: tiercel.v1.ChangeVotersReply.header:type_name -> tiercel.v1.Header
+	23, // 17: tiercel.v1.ChangeVotersReply.error:type_name -> tiercel.v1.Error
+	21, // 18: tiercel.v1.DescribeLog.header:type_name -> tiercel.v1.Header
+	21, // 19: tiercel.v1.DescribeLogReply.header:type_name -> tiercel.v1.Header
+	17, // 20: tiercel.v1.DescribeLogReply.progress:type_name -> tiercel.v1.LogProgress
+	21, // 21: tiercel.v1.TransferLeadership.header:type_name -> tiercel.v1.Header
+	21, // 22: tiercel.v1.TransferLeadershipReply.header:type_name -> tiercel.v1.Header
+	23, // 23: tiercel.v1.TransferLeadershipReply.error:type_name -> tiercel.v1.Error
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_messages_log_proto_init() }
@@ -1551,6 +1728,7 @@ func file_messages_log_proto_init() {
 	if File_messages_log_proto != nil {
 		return
 	}
+	file_messages_catalog_proto_init()
 	file_messages_commands_proto_init()
 	file_messages_envelope_proto_init()
 	file_messages_member_proto_init()
@@ -1561,7 +1739,7 @@ func file_messages_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_log_proto_rawDesc), len(file_messages_log_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -138,6 +138,10 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onReadIndex(ctx, m)
 	case *messages.LookupReply:
 		g.onLookup(ctx, m)
+	case *messages.PollLeaderReply:
+		g.onPolled(ctx, m)
+	case pollDue:
+		g.onPollDue(ctx, m.batch)
 	case localDue:
 		g.onLocalFailed(ctx, m.batch)
 	case *messages.MasterReady:

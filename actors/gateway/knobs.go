@@ -32,6 +32,8 @@ var (
 	maxReadsBatch = runtime.NewKnob("gateway.maxReadsBatch", 512, 1)
 	// uncheckedAfter is how long the master must be missing before reads are served without confirmation by a quorum.
 	uncheckedAfter = runtime.NewKnob("gateway.uncheckedAfter", time.Second, 10*time.Millisecond)
+	// pollTimeout is how long a poll waits for a majority after the master's reply, before the master is asked for one.
+	pollTimeout = runtime.NewKnob("gateway.pollTimeout", 50*time.Millisecond, time.Microsecond)
 	// localTimeout is how long reads wait for the local catalog before the master's is asked.
 	localTimeout = runtime.NewKnob("gateway.localTimeout", 50*time.Millisecond, time.Microsecond)
 	// probeEvery is the least time between two probes of a local catalog that has failed to answer.

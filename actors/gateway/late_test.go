@@ -110,10 +110,10 @@ func TestGateway_ASecondAnswerToItsSessionChangesNothing(t *testing.T) {
 // A read that began after a write must see it. The answer to an earlier question is older.
 func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T) {
 	r := newWriteRig(t)
-	var asked []*messages.ReadIndex
+	var asked []messages.Headed
 	r.spawn("there", messages.LogPath, func() runtime.Actor {
 		return actorFunc(func(_ *runtime.Context, msg any) {
-			if m, ok := msg.(*messages.ReadIndex); ok {
+			if m, ok := msg.(messages.Headed); ok {
 				asked = append(asked, m)
 			}
 		})
@@ -147,7 +147,7 @@ func TestRead_ALateAnswerOfTheLogIsNotTakenForThatToALaterQuestion(t *testing.T)
 	}
 	require.Len(t, asked, 2, "the first answer is late, so it is asked again")
 	index := func(of int, at uint64) {
-		r.inject(&messages.ReadIndexReply{Header: messages.ReplyHeader(asked[of].Header), Index: at})
+		r.inject(&messages.ReadIndexReply{Header: messages.ReplyHeader(asked[of].GetHeader()), Index: at})
 		r.world.Run(100 * time.Millisecond)
 	}
 	index(0, 5)

@@ -15,11 +15,12 @@ import (
 
 const maxReads = 1 << 15
 
-// reads batches lookups. One ReadIndex covers all reads that arrived before it was sent; later reads wait for the next.
+// reads batches lookups. One poll covers all reads that arrived before it began; later reads wait for the next.
 type reads struct {
 	waiting []*read
 	batch   *readBatch            // waits for its index
 	lookups map[uint64]*readBatch // wait for the catalog
+	voters  []*messages.Peer      // as the master last reported them
 	count   int
 	shown   uint64    // highest applied index of any reply so far
 	lostAt  time.Time // when the master was lost; zero if there is one
@@ -41,6 +42,7 @@ type readBatch struct {
 	items     []*read
 	since     time.Time
 	unchecked bool
+	poll      poll
 	master    model.NodeID  // the master that was asked for the index
 	index     uint64        // that a catalog must have applied to answer
 	local     runtime.Timer // set while the local catalog is asked in place of the master's
@@ -151,7 +153,7 @@ func (g *Gateway) flushReads(ctx *runtime.Context) {
 	g.reads.waiting = slices.Clone(g.reads.waiting[n:])
 	g.reads.batch = b
 	b.trace(ctx)
-	g.requestReadIndex(ctx, b)
+	g.startPoll(ctx, b)
 }
 
 func (g *Gateway) requestReadIndex(ctx *runtime.Context, b *readBatch) {
@@ -206,10 +208,7 @@ func (g *Gateway) requeueIf(lost func(*readBatch) bool) {
 func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID, confirmedBy *messages.ClusterRow) {
 	req := &messages.Lookup{
 		Header: &messages.Header{Request: b.id}, MinApplied: b.index, ConfirmedBy: confirmedBy,
-		Items: make([]*messages.LookupItem, len(b.items)),
-	}
-	for i, r := range b.items {
-		req.Items[i] = r.item
+		Items: b.lookupItems(),
 	}
 	b.since = ctx.Now()
 	g.reads.lookups[b.id] = b
@@ -217,29 +216,40 @@ func (g *Gateway) lookup(ctx *runtime.Context, b *readBatch, catalog *actor.PID,
 	ctx.Request(catalog, req)
 }
 
+func (b *readBatch) lookupItems() []*messages.LookupItem {
+	items := make([]*messages.LookupItem, len(b.items))
+	for i, r := range b.items {
+		items[i] = r.item
+	}
+	return items
+}
+
 func (g *Gateway) onReadIndex(ctx *runtime.Context, m *messages.ReadIndexReply) {
 	b := g.reads.batch
 	if b == nil || b.id != m.Header.GetRequest() {
 		return
 	}
-	g.reads.batch = nil
 	if m.Error != nil {
 		// The leader is changing: the reads wait for the next sweep.
-		g.reads.waiting = append(b.items, g.reads.waiting...)
+		g.reads.batch, g.reads.waiting = nil, append(b.items, g.reads.waiting...)
 		return
 	}
-	b.index = m.Index
-	g.route(ctx, b, m.Term)
-	g.flushReads(ctx)
+	g.nextID++ // the answers to the poll may be older than this index
+	g.route(ctx, &readBatch{id: g.nextID, items: b.items, master: b.master}, m.Index, m.Term)
 }
 
 func (g *Gateway) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
+	if b := g.reads.batch; b != nil && b.id == m.Header.GetRequest() {
+		b.poll.answers = m
+		return
+	}
 	b, ok := g.reads.lookups[m.Header.GetRequest()]
 	if ok && b.local != nil && m.Applied == 0 {
 		g.onLocalFailed(ctx, b.id)
 		return
 	}
-	if !ok || len(m.Answers) != len(b.items) {
+	// A duplicate of a poll can have been answered at another index.
+	if !ok || len(m.Answers) != len(b.items) || b.poll.withLookup && m.Applied != 0 && m.Applied < b.index {
 		return
 	}
 	if b.local != nil {

@@ -10,23 +10,32 @@ import (
 // localDue is the timeout of a lookup in the local catalog.
 type localDue struct{ batch uint64 }
 
-// route chooses the catalog for a batch whose index the leader of term has confirmed (docs/design.md "Reads").
-func (g *Gateway) route(ctx *runtime.Context, b *readBatch, term uint64) {
-	announced := g.master.GetCluster()
+// route chooses the catalog for a batch whose index is confirmed (docs/design.md "Reads"), and starts the next poll.
+func (g *Gateway) route(ctx *runtime.Context, b *readBatch, index, term uint64) {
+	g.reads.batch, b.index = nil, index
+	announced := g.master.GetCluster() != nil && g.master.Cluster.Term == term
 	switch {
-	case b.master == ctx.Runtime().Node(), announced == nil, announced.Term != term,
-		slices.ContainsFunc(b.items, needsMaster):
-		g.askMaster(ctx, b)
-	case g.reads.probeAt.IsZero():
+	case b.poll.withLookup:
+		g.reads.lookups[b.id], b.since = b, g.now
+		if b.poll.answers != nil {
+			g.onLookup(ctx, b.poll.answers)
+		}
+	case announced && !g.readsAtMaster(ctx, b):
 		g.askLocal(ctx, b)
 	default:
 		g.askMaster(ctx, b)
-		if !g.now.Before(g.reads.probeAt) {
-			g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
-			g.nextID++
-			g.askLocal(ctx, &readBatch{id: g.nextID, index: b.index}) // a batch without reads is a probe
-		}
 	}
+	if announced && !g.reads.probeAt.IsZero() && !g.now.Before(g.reads.probeAt) {
+		g.reads.probeAt = g.now.Add(probeEvery.Get(ctx))
+		g.nextID++
+		g.askLocal(ctx, &readBatch{id: g.nextID, index: index}) // a batch without reads is a probe
+	}
+	g.flushReads(ctx)
+}
+
+// readsAtMaster reports whether the master's catalog must answer a batch, whatever its index.
+func (g *Gateway) readsAtMaster(ctx *runtime.Context, b *readBatch) bool {
+	return b.master == ctx.Runtime().Node() || !g.reads.probeAt.IsZero() || slices.ContainsFunc(b.items, needsMaster)
 }
 
 // needsMaster reports whether an answer depends on more than the rows: on the master's clock, or on what its catalog

@@ -172,6 +172,8 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 		l.onTick(ctx)
 	case *messages.Propose:
 		l.onPropose(ctx, m)
+	case *messages.PollLeader:
+		l.onPollLeader(ctx, m)
 	case *messages.ReadIndex:
 		l.onReadIndex(ctx, m)
 	case *messages.RaftMessages:
@@ -316,10 +318,8 @@ func (l *Log) onReadIndex(ctx *runtime.Context, m *messages.ReadIndex) {
 		l.held = append(l.held, read)
 	case l.directIndex != 0:
 		// The only voter needs neither Raft, which may wait for a full disk, nor entries that nobody can know of yet.
-		// The catalog may have published an index that was ahead of this log, and was then rebuilt.
-		index := max(l.directIndex, min(l.cfg.Published(), l.committed))
 		ctx.Send(read.from, &messages.ReadIndexReply{
-			Header: &messages.Header{Request: read.request}, Index: index, Term: l.term,
+			Header: &messages.Header{Request: read.request}, Index: l.revealedIndex(), Term: l.term,
 		})
 	default:
 		l.startRead(read)

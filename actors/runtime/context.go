@@ -15,9 +15,10 @@ import (
 // until Receive returns and belongs to the actor: never keep it, never hand it
 // to an Offload.
 type Context struct {
-	shell *Shell
-	inner actor.Context
-	log   *slog.Logger
+	shell   *Shell
+	inner   actor.Context
+	log     *slog.Logger
+	payload Payload // of the current message
 }
 
 // Self is the actor's own PID. Its Id is the actor's path.

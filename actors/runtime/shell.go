@@ -52,6 +52,8 @@ func (s *Shell) Receive(inner actor.Context) {
 		s.onRestartChild(m)
 	case *messages.Envelope:
 		if opened := Open(s.host, m); opened != nil {
+			s.ctx.payload = m.Payload
+			defer func() { s.ctx.payload = nil }()
 			s.deliver(opened)
 		} else if from := s.ctx.Sender(); from != nil && misdirected(s.host, m) {
 			s.host.Counters().misdirectedFrom.Store(new(from.Address))

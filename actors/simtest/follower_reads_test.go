@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/actors/runtime/sim"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -18,7 +19,7 @@ import (
 type readRig struct {
 	*probe
 	master, reader *host
-	remoteLookups  int // that the reader has sent to other nodes
+	remoteLookups  int // that other nodes have answered for the reader
 }
 
 // newReadRig stores the files /0 to /19, and chooses a reader with or without a catalog.
@@ -36,8 +37,8 @@ func newReadRig(t *testing.T, params Params, withCatalog bool) *readRig {
 	for i := range 20 {
 		require.Nil(t, r.put(fmt.Sprint("/", i), fmt.Sprint("value ", i), nil).Error)
 	}
-	r.story.world.Tap(func(from, _ model.NodeID, message string, _ int) {
-		if from == r.reader.name && message == "tiercel.v1.Lookup" {
+	r.story.world.Tap(func(_, to model.NodeID, message string, _ int) {
+		if to == r.reader.name && message == "tiercel.v1.LookupReply" {
 			r.remoteLookups++
 		}
 	})
@@ -110,4 +111,56 @@ func TestStory_ACatalogRefusesTheReadIndexOfAnotherLog(t *testing.T) {
 	assert.False(t, answers(func(m *messages.ClusterRow) { m.Generation++ }), "a takeover")
 	assert.False(t, answers(func(m *messages.ClusterRow) { m.Master = "other" }), "a forgotten term")
 	assert.False(t, answers(func(m *messages.ClusterRow) { m.MasterSinceUnixMs++ }), "a restored master")
+}
+
+// stat reads the row of a file through a node, and returns how long that took.
+func (r *readRig) stat(on *host) time.Duration {
+	r.host = on
+	began := r.story.world.Elapsed()
+	reply := ask[*messages.StatReply](r.probe, gatewayPath,
+		&messages.Stat{Header: r.header(), Tenant: clientTenant, Path: "/19"})
+	require.Nil(r.t, reply.Error)
+	require.False(r.t, reply.Unchecked)
+	return r.story.world.Elapsed() - began
+}
+
+func TestStory_ALookupTakesOneRoundTripOnEveryNode(t *testing.T) {
+	const oneWay = 20 * time.Millisecond
+	for _, nodes := range []int{4, 8} {
+		r := newReadRig(t, Params{Seed: 5, Nodes: nodes}, false)
+		for _, a := range r.story.hosts {
+			for _, b := range r.story.hosts {
+				r.story.world.SetDelay(a.name, b.name, sim.Span{Min: oneWay, Max: oneWay})
+			}
+		}
+		for _, h := range r.story.hosts {
+			r.stat(h) // learns the voters, and whether it has a catalog
+			assert.Less(t, r.stat(h), 3*oneWay, "%s of %d nodes", h.name, nodes)
+		}
+	}
+}
+
+func TestStory_ALookupDoesNotWaitForTheSyncOfTheLog(t *testing.T) {
+	r := newReadRig(t, Params{Seed: 6, Nodes: 4}, false)
+	r.story.world.Run(time.Second)
+	for _, h := range r.story.hosts {
+		h.node.SlowDisk(500*time.Millisecond, time.Minute)
+	}
+	r.send(gatewayPath, &messages.Delete{Header: r.header(), Tenant: clientTenant, Path: "/0"})
+	r.story.world.Run(20 * time.Millisecond)
+	for _, h := range r.story.hosts {
+		assert.Less(t, r.stat(h), 100*time.Millisecond, "%s", h.name)
+	}
+}
+
+func TestStory_ANodeThatReachesOnlyTheMasterStillLooksUpFiles(t *testing.T) {
+	r := newReadRig(t, Params{Seed: 7, Nodes: 4}, false)
+	for _, h := range r.story.holders() {
+		if h != r.master {
+			r.story.world.Partition(h.name, r.reader.name)
+		}
+	}
+	for i := range 5 {
+		assert.Less(t, r.deleteAndRead(i), 100*time.Millisecond)
+	}
 }

@@ -196,8 +196,9 @@ func (v *Volume) holders(end uint64) (durable, inSync []string) {
 
 // replica is a batch of the primary that waits for a follower's disk.
 type replica struct {
-	to    *actor.PID
-	batch *messages.ReplicateRecords
+	to     *actor.PID
+	batch  *messages.ReplicateRecords
+	memory runtime.Payload // of batch
 }
 
 // replicated is the result of a follower's write of its queued batches.
@@ -236,7 +237,7 @@ func (v *Volume) onReplicate(ctx *runtime.Context, m *messages.ReplicateRecords)
 		return
 	}
 	v.next, v.upstream = m.End, ctx.Sender()
-	v.replicas = append(v.replicas, replica{to: ctx.Sender(), batch: m})
+	v.replicas = append(v.replicas, replica{to: ctx.Sender(), batch: m, memory: ctx.Payload()})
 	v.write(ctx)
 }
 
@@ -274,6 +275,9 @@ func (v *Volume) write(ctx *runtime.Context) {
 func (v *Volume) onReplicated(ctx *runtime.Context, m *replicated) {
 	v.busy = false
 	v.meter(ctx, m.err == nil)
+	for _, r := range m.taken {
+		r.memory.Release()
+	}
 	to := m.taken[len(m.taken)-1].to
 	if m.err != nil {
 		v.stopForDisk(ctx, m.err)

@@ -36,7 +36,7 @@ func (r *Receiver) Receive(f *messages.BulkFrame) (complete *messages.BulkFrame,
 		return nil, nil, model.Errorf(model.CodeCorrupt, op, "more than %d messages are incomplete", len(r.partial))
 	case m == nil:
 		m = f
-		m.Envelope.Payload, m.Envelope.Parts = make([]byte, 0, missing), nil
+		m.Envelope.Payload, m.Envelope.Parts = runtime.NewPayload(m.Envelope, int(missing)), nil
 	}
 	m.Envelope.Payload = append(m.Envelope.Payload, data...)
 	for _, part := range parts {

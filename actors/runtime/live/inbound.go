@@ -76,6 +76,7 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 		grpc.UnaryInterceptor(refuseUnary),
 		grpc.ForceServerCodecV2(newBulkCodec()),
 		grpc.UnknownServiceHandler(n.carry),
+		grpc.ReadBufferSize(bulkUnsentBytes),
 		grpc.InitialWindowSize(bulkWindowBytes),
 		grpc.InitialConnWindowSize(2 * bulkWindowBytes),
 		grpc.StreamInterceptor(n.accept),
