@@ -117,7 +117,7 @@ func (r *networkRun) lossy() (finding, error) {
 	return f, err
 }
 
-// smallGets alternates GETs of 4 KiB with pings to the same node, while writers fill the links.
+// smallGets alternates GETs of 4 KiB with pings, while writers fill the links. The first node's link is always full.
 func (r *networkRun) smallGets(writing int) (finding, error) {
 	const smallFiles, aim = 500, 20 * time.Millisecond
 	files, entry, err := r.fill(smallFiles, 4<<10, 1)
@@ -129,8 +129,13 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 		return finding{}, err
 	}
 	defer func() { _ = conn.Close() }()
+	full, err := connectHosts(r.ctx, r.network.Client, r.network.Hosts[0], echoBytes)
+	if err != nil {
+		return finding{}, err
+	}
+	defer func() { _ = full.Close() }()
 	size := r.fileSize(2*r.writeRate(writing), writing, minLargeFile)
-	var gets, pings loadgen.Histogram
+	var gets, pings, entryPings loadgen.Histogram
 	var finished atomic.Bool // once a writer has finished, the links may no longer be full
 	var pingErr error
 	t, err := r.measure(writing+1, func(i int) {
@@ -146,6 +151,9 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 			gets.Record(time.Since(began))
 			began = time.Now()
 			pingErr = ping(conn)
+			entryPings.Record(time.Since(began))
+			began = time.Now()
+			pingErr = cmp.Or(pingErr, ping(full))
 			pings.Record(time.Since(began))
 		}
 	})
@@ -154,8 +162,10 @@ func (r *networkRun) smallGets(writing int) (finding, error) {
 	f := finding{
 		result: fmt.Sprintf("%+.1f ms", 1000*above.Seconds()), aim: fmt.Sprintf("<= +%v", aim),
 		met: gets.Count() > 0 && above <= aim,
-		detail: fmt.Sprintf("p50/p99 of %d GETs %.1f/%.1f ms, of pings %.1f/%.1f ms; links %.0f %% full", gets.Count(),
-			ms(&gets, 0.5), ms(&gets, 0.99), ms(&pings, 0.5), ms(&pings, 0.99), 100*t.goodput/r.writeRate(writing)),
+		detail: fmt.Sprintf("p50/p99 of %d GETs %.1f/%.1f ms, of pings on a full link %.1f/%.1f ms, "+
+			"to the GETs' node %.1f/%.1f ms; links %.0f %% full", gets.Count(), ms(&gets, 0.5), ms(&gets, 0.99),
+			ms(&pings, 0.5), ms(&pings, 0.99), ms(&entryPings, 0.5), ms(&entryPings, 0.99),
+			100*t.goodput/r.writeRate(writing)),
 	}
 	if r.megabits < 1000 { // the aim is for 1 Gbit/s
 		f.aim, f.met = "completes", true

@@ -89,7 +89,7 @@ func TestStory_RequestsWaitForTheLogOnlyWhileItsDisksMakeProgress(t *testing.T) 
 					failed = append(failed, r.GetError() != nil)
 				}
 			}
-			assert.Equal(t, []bool{tc.hangs, tc.hangs}, failed)
+			assert.Equal(t, []bool{false, tc.hangs}, failed, "the read needs no sync, so it ends first")
 			assert.Empty(t, s.bad)
 		})
 	}
