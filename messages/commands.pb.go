@@ -3688,6 +3688,7 @@ type UpdateJob struct {
 	DoneItems       uint64                 `protobuf:"varint,7,opt,name=done_items,json=doneItems,proto3" json:"done_items,omitempty"`
 	Blockers        []string               `protobuf:"bytes,8,rep,name=blockers,proto3" json:"blockers,omitempty"`
 	Quarantined     []*JobQuarantine       `protobuf:"bytes,9,rep,name=quarantined,proto3" json:"quarantined,omitempty"`
+	PartialBytes    uint64                 `protobuf:"varint,10,opt,name=partial_bytes,json=partialBytes,proto3" json:"partial_bytes,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -3783,6 +3784,13 @@ func (x *UpdateJob) GetQuarantined() []*JobQuarantine {
 		return x.Quarantined
 	}
 	return nil
+}
+
+func (x *UpdateJob) GetPartialBytes() uint64 {
+	if x != nil {
+		return x.PartialBytes
+	}
+	return 0
 }
 
 // RUNNING <-> PAUSED; either -> DONE or CANCELLED, which end it. A DRAIN that is
@@ -5193,7 +5201,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"totalBytes\x12\x1f\n" +
 	"\vtotal_items\x18\x06 \x01(\x04R\n" +
 	"totalItems\x12(\n" +
-	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\"\xbe\x02\n" +
+	"\x10bytes_per_second\x18\a \x01(\x04R\x0ebytesPerSecond\"\xe3\x02\n" +
 	"\tUpdateJob\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12)\n" +
 	"\x10owner_generation\x18\x02 \x01(\x04R\x0fownerGeneration\x12\x1d\n" +
@@ -5208,7 +5216,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"done_items\x18\a \x01(\x04R\tdoneItems\x12\x1a\n" +
 	"\bblockers\x18\b \x03(\tR\bblockers\x12;\n" +
-	"\vquarantined\x18\t \x03(\v2\x19.tiercel.v1.JobQuarantineR\vquarantined\"\\\n" +
+	"\vquarantined\x18\t \x03(\v2\x19.tiercel.v1.JobQuarantineR\vquarantined\x12#\n" +
+	"\rpartial_bytes\x18\n" +
+	" \x01(\x04R\fpartialBytes\"\\\n" +
 	"\x0eChangeJobState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12$\n" +
 	"\x02to\x18\x02 \x01(\x0e2\x14.tiercel.v1.JobStateR\x02to\x12\x14\n" +

@@ -184,6 +184,7 @@ type JobStep struct {
 	Volume        *VolumeRow             `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
 	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume the worker has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +252,13 @@ func (x *JobStep) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *JobStep) GetCopiedBytes() uint64 {
+	if x != nil {
+		return x.CopiedBytes
+	}
+	return 0
 }
 
 type ScrubTarget struct {
@@ -477,13 +485,14 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x04done\x18\a \x01(\bR\x04done\x121\n" +
 	"\atargets\x18\b \x03(\v2\x17.tiercel.v1.ScrubTargetR\atargets\x12\x1f\n" +
 	"\vadopt_below\x18\t \x01(\x04R\n" +
-	"adoptBelow\"\x82\x01\n" +
+	"adoptBelow\"\xa5\x01\n" +
 	"\aJobStep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
 	"\x06volume\x18\x03 \x01(\v2\x15.tiercel.v1.VolumeRowR\x06volume\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"n\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12!\n" +
+	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\"n\n" +
 	"\vScrubTarget\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x05state\x12\x1c\n" +

@@ -78,6 +78,7 @@ type NetworkReport struct {
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Problems      []*PeerProblem         `protobuf:"bytes,2,rep,name=problems,proto3" json:"problems,omitempty"`
 	Reached       []string               `protobuf:"bytes,3,rep,name=reached,proto3" json:"reached,omitempty"` // workers that the master calls silent, and that answer this node
+	Waiting       []string               `protobuf:"bytes,4,rep,name=waiting,proto3" json:"waiting,omitempty"` // peers with an overdue transfer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,6 +130,13 @@ func (x *NetworkReport) GetProblems() []*PeerProblem {
 func (x *NetworkReport) GetReached() []string {
 	if x != nil {
 		return x.Reached
+	}
+	return nil
+}
+
+func (x *NetworkReport) GetWaiting() []string {
+	if x != nil {
+		return x.Waiting
 	}
 	return nil
 }
@@ -207,8 +215,9 @@ type NetworkStatus struct {
 	Cut           uint32                 `protobuf:"varint,1,opt,name=cut,proto3" json:"cut,omitempty"`
 	Slow          uint32                 `protobuf:"varint,2,opt,name=slow,proto3" json:"slow,omitempty"`
 	Saturated     uint32                 `protobuf:"varint,3,opt,name=saturated,proto3" json:"saturated,omitempty"`
-	Pairs         []*HostPair            `protobuf:"bytes,4,rep,name=pairs,proto3" json:"pairs,omitempty"`           // the first few of each kind; of the saturated ones, those of the bottleneck
-	Bottleneck    string                 `protobuf:"bytes,5,opt,name=bottleneck,proto3" json:"bottleneck,omitempty"` // the host that is in more saturated pairs than any other, if there is one
+	Pairs         []*HostPair            `protobuf:"bytes,4,rep,name=pairs,proto3" json:"pairs,omitempty"`                          // the first few of each kind; of the saturated ones, those of the bottleneck
+	Bottleneck    string                 `protobuf:"bytes,5,opt,name=bottleneck,proto3" json:"bottleneck,omitempty"`                // the host that is in more saturated pairs than any other, if there is one
+	SlowLinks     []*SlowLink            `protobuf:"bytes,6,rep,name=slow_links,json=slowLinks,proto3" json:"slow_links,omitempty"` // the first few
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +285,13 @@ func (x *NetworkStatus) GetBottleneck() string {
 		return x.Bottleneck
 	}
 	return ""
+}
+
+func (x *NetworkStatus) GetSlowLinks() []*SlowLink {
+	if x != nil {
+		return x.SlowLinks
+	}
+	return nil
 }
 
 // Only a saturated pair has a direction.
@@ -355,6 +371,300 @@ func (x *HostPair) GetBytesPerSecond() uint64 {
 	return 0
 }
 
+// A host whose link is much slower than the others.
+type SlowLink struct {
+	state                   protoimpl.MessageState `protogen:"open.v1"`
+	Host                    string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"` // its id
+	Outbound                bool                   `protobuf:"varint,2,opt,name=outbound,proto3" json:"outbound,omitempty"`
+	BytesPerSecond          uint64                 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	ReferenceBytesPerSecond uint64                 `protobuf:"varint,4,opt,name=reference_bytes_per_second,json=referenceBytesPerSecond,proto3" json:"reference_bytes_per_second,omitempty"`
+	Name                    *HostPair_End          `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"` // only in a NetworkStatus
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
+}
+
+func (x *SlowLink) Reset() {
+	*x = SlowLink{}
+	mi := &file_messages_network_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SlowLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SlowLink) ProtoMessage() {}
+
+func (x *SlowLink) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_network_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SlowLink.ProtoReflect.Descriptor instead.
+func (*SlowLink) Descriptor() ([]byte, []int) {
+	return file_messages_network_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *SlowLink) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *SlowLink) GetOutbound() bool {
+	if x != nil {
+		return x.Outbound
+	}
+	return false
+}
+
+func (x *SlowLink) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *SlowLink) GetReferenceBytesPerSecond() uint64 {
+	if x != nil {
+		return x.ReferenceBytesPerSecond
+	}
+	return 0
+}
+
+func (x *SlowLink) GetName() *HostPair_End {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+// Placement -> the member of `from`: time a transfer of Padding to the member of `to`.
+type TestLink struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestLink) Reset() {
+	*x = TestLink{}
+	mi := &file_messages_network_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestLink) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestLink) ProtoMessage() {}
+
+func (x *TestLink) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_network_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestLink.ProtoReflect.Descriptor instead.
+func (*TestLink) Descriptor() ([]byte, []int) {
+	return file_messages_network_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TestLink) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *TestLink) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *TestLink) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+type TestLinkReply struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Number         uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Reached        bool                   `protobuf:"varint,2,opt,name=reached,proto3" json:"reached,omitempty"`                                       // the transfer made progress
+	BytesPerSecond uint64                 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // 0: it was cancelled
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *TestLinkReply) Reset() {
+	*x = TestLinkReply{}
+	mi := &file_messages_network_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestLinkReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestLinkReply) ProtoMessage() {}
+
+func (x *TestLinkReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_network_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestLinkReply.ProtoReflect.Descriptor instead.
+func (*TestLinkReply) Descriptor() ([]byte, []int) {
+	return file_messages_network_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TestLinkReply) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *TestLinkReply) GetReached() bool {
+	if x != nil {
+		return x.Reached
+	}
+	return false
+}
+
+func (x *TestLinkReply) GetBytesPerSecond() uint64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+type Padding struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Bytes         []byte                 `protobuf:"bytes,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Padding) Reset() {
+	*x = Padding{}
+	mi := &file_messages_network_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Padding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Padding) ProtoMessage() {}
+
+func (x *Padding) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_network_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Padding.ProtoReflect.Descriptor instead.
+func (*Padding) Descriptor() ([]byte, []int) {
+	return file_messages_network_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Padding) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *Padding) GetBytes() []byte {
+	if x != nil {
+		return x.Bytes
+	}
+	return nil
+}
+
+type PaddingReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PaddingReply) Reset() {
+	*x = PaddingReply{}
+	mi := &file_messages_network_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PaddingReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PaddingReply) ProtoMessage() {}
+
+func (x *PaddingReply) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_network_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PaddingReply.ProtoReflect.Descriptor instead.
+func (*PaddingReply) Descriptor() ([]byte, []int) {
+	return file_messages_network_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *PaddingReply) GetHeader() *Header {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
 type HostPair_End struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Host          string                 `protobuf:"bytes,1,opt,name=host,proto3" json:"host,omitempty"`
@@ -365,7 +675,7 @@ type HostPair_End struct {
 
 func (x *HostPair_End) Reset() {
 	*x = HostPair_End{}
-	mi := &file_messages_network_proto_msgTypes[4]
+	mi := &file_messages_network_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +687,7 @@ func (x *HostPair_End) String() string {
 func (*HostPair_End) ProtoMessage() {}
 
 func (x *HostPair_End) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_network_proto_msgTypes[4]
+	mi := &file_messages_network_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -412,11 +722,12 @@ var File_messages_network_proto protoreflect.FileDescriptor
 const file_messages_network_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/network.proto\x12\n" +
-	"tiercel.v1\"r\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\"\x8c\x01\n" +
 	"\rNetworkReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\bproblems\x18\x02 \x03(\v2\x17.tiercel.v1.PeerProblemR\bproblems\x12\x18\n" +
-	"\areached\x18\x03 \x03(\tR\areached\"\xd3\x01\n" +
+	"\areached\x18\x03 \x03(\tR\areached\x12\x18\n" +
+	"\awaiting\x18\x04 \x03(\tR\awaiting\"\xd3\x01\n" +
 	"\vPeerProblem\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x120\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1c.tiercel.v1.PeerProblem.KindR\x04kind\x12*\n" +
@@ -425,7 +736,7 @@ const file_messages_network_proto_rawDesc = "" +
 	"\x04Kind\x12\a\n" +
 	"\x03CUT\x10\x00\x12\b\n" +
 	"\x04SLOW\x10\x01\x12\r\n" +
-	"\tSATURATED\x10\x02\"\x9f\x01\n" +
+	"\tSATURATED\x10\x02\"\xd4\x01\n" +
 	"\rNetworkStatus\x12\x10\n" +
 	"\x03cut\x18\x01 \x01(\rR\x03cut\x12\x12\n" +
 	"\x04slow\x18\x02 \x01(\rR\x04slow\x12\x1c\n" +
@@ -433,7 +744,9 @@ const file_messages_network_proto_rawDesc = "" +
 	"\x05pairs\x18\x04 \x03(\v2\x14.tiercel.v1.HostPairR\x05pairs\x12\x1e\n" +
 	"\n" +
 	"bottleneck\x18\x05 \x01(\tR\n" +
-	"bottleneck\"\x9f\x02\n" +
+	"bottleneck\x123\n" +
+	"\n" +
+	"slow_links\x18\x06 \x03(\v2\x14.tiercel.v1.SlowLinkR\tslowLinks\"\x9f\x02\n" +
 	"\bHostPair\x12,\n" +
 	"\x04from\x18\x01 \x01(\v2\x18.tiercel.v1.HostPair.EndR\x04from\x12(\n" +
 	"\x02to\x18\x02 \x01(\v2\x18.tiercel.v1.HostPair.EndR\x02to\x120\n" +
@@ -442,7 +755,26 @@ const file_messages_network_proto_rawDesc = "" +
 	"\x10bytes_per_second\x18\x05 \x01(\x04R\x0ebytesPerSecond\x1a3\n" +
 	"\x03End\x12\x12\n" +
 	"\x04host\x18\x01 \x01(\tR\x04host\x12\x18\n" +
-	"\aworkers\x18\x02 \x03(\tR\aworkersB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\aworkers\x18\x02 \x03(\tR\aworkers\"\xcf\x01\n" +
+	"\bSlowLink\x12\x12\n" +
+	"\x04host\x18\x01 \x01(\tR\x04host\x12\x1a\n" +
+	"\boutbound\x18\x02 \x01(\bR\boutbound\x12(\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond\x12;\n" +
+	"\x1areference_bytes_per_second\x18\x04 \x01(\x04R\x17referenceBytesPerSecond\x12,\n" +
+	"\x04name\x18\x05 \x01(\v2\x18.tiercel.v1.HostPair.EndR\x04name\"F\n" +
+	"\bTestLink\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"k\n" +
+	"\rTestLinkReply\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x18\n" +
+	"\areached\x18\x02 \x01(\bR\areached\x12(\n" +
+	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond\"K\n" +
+	"\aPadding\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\fR\x05bytes\":\n" +
+	"\fPaddingReply\x12*\n" +
+	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06headerB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_network_proto_rawDescOnce sync.Once
@@ -457,27 +789,37 @@ func file_messages_network_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_network_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_network_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_messages_network_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_messages_network_proto_goTypes = []any{
 	(PeerProblem_Kind)(0), // 0: tiercel.v1.PeerProblem.Kind
 	(*NetworkReport)(nil), // 1: tiercel.v1.NetworkReport
 	(*PeerProblem)(nil),   // 2: tiercel.v1.PeerProblem
 	(*NetworkStatus)(nil), // 3: tiercel.v1.NetworkStatus
 	(*HostPair)(nil),      // 4: tiercel.v1.HostPair
-	(*HostPair_End)(nil),  // 5: tiercel.v1.HostPair.End
+	(*SlowLink)(nil),      // 5: tiercel.v1.SlowLink
+	(*TestLink)(nil),      // 6: tiercel.v1.TestLink
+	(*TestLinkReply)(nil), // 7: tiercel.v1.TestLinkReply
+	(*Padding)(nil),       // 8: tiercel.v1.Padding
+	(*PaddingReply)(nil),  // 9: tiercel.v1.PaddingReply
+	(*HostPair_End)(nil),  // 10: tiercel.v1.HostPair.End
+	(*Header)(nil),        // 11: tiercel.v1.Header
 }
 var file_messages_network_proto_depIdxs = []int32{
-	2, // 0: tiercel.v1.NetworkReport.problems:type_name -> tiercel.v1.PeerProblem
-	0, // 1: tiercel.v1.PeerProblem.kind:type_name -> tiercel.v1.PeerProblem.Kind
-	4, // 2: tiercel.v1.NetworkStatus.pairs:type_name -> tiercel.v1.HostPair
-	5, // 3: tiercel.v1.HostPair.from:type_name -> tiercel.v1.HostPair.End
-	5, // 4: tiercel.v1.HostPair.to:type_name -> tiercel.v1.HostPair.End
-	0, // 5: tiercel.v1.HostPair.kind:type_name -> tiercel.v1.PeerProblem.Kind
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	2,  // 0: tiercel.v1.NetworkReport.problems:type_name -> tiercel.v1.PeerProblem
+	0,  // 1: tiercel.v1.PeerProblem.kind:type_name -> tiercel.v1.PeerProblem.Kind
+	4,  // 2: tiercel.v1.NetworkStatus.pairs:type_name -> tiercel.v1.HostPair
+	5,  // 3: tiercel.v1.NetworkStatus.slow_links:type_name -> tiercel.v1.SlowLink
+	10, // 4: tiercel.v1.HostPair.from:type_name -> tiercel.v1.HostPair.End
+	10, // 5: tiercel.v1.HostPair.to:type_name -> tiercel.v1.HostPair.End
+	0,  // 6: tiercel.v1.HostPair.kind:type_name -> tiercel.v1.PeerProblem.Kind
+	10, // 7: tiercel.v1.SlowLink.name:type_name -> tiercel.v1.HostPair.End
+	11, // 8: tiercel.v1.Padding.header:type_name -> tiercel.v1.Header
+	11, // 9: tiercel.v1.PaddingReply.header:type_name -> tiercel.v1.Header
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_messages_network_proto_init() }
@@ -485,13 +827,14 @@ func file_messages_network_proto_init() {
 	if File_messages_network_proto != nil {
 		return
 	}
+	file_messages_envelope_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_network_proto_rawDesc), len(file_messages_network_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   5,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -349,6 +349,7 @@ type WorkerView struct {
 	ReportAgeMicros int64                  `protobuf:"varint,2,opt,name=report_age_micros,json=reportAgeMicros,proto3" json:"report_age_micros,omitempty"`
 	Reached         bool                   `protobuf:"varint,3,opt,name=reached,proto3" json:"reached,omitempty"`                                  // it answered the round; without a round: its report is recent
 	Slow            string                 `protobuf:"bytes,4,opt,name=slow,proto3" json:"slow,omitempty"`                                         // why its disk is slow, or empty
+	SlowLink        *SlowLink              `protobuf:"bytes,8,opt,name=slow_link,json=slowLink,proto3" json:"slow_link,omitempty"`                 // absent unless the link of its host is slow
 	LatencyMicros   int64                  `protobuf:"varint,5,opt,name=latency_micros,json=latencyMicros,proto3" json:"latency_micros,omitempty"` // median to its peers; 0: not known
 	// These concern client writes, and are set only for a round.
 	GrantedBytes  uint64 `protobuf:"varint,6,opt,name=granted_bytes,json=grantedBytes,proto3" json:"granted_bytes,omitempty"` // granted to writes since the report
@@ -413,6 +414,13 @@ func (x *WorkerView) GetSlow() string {
 		return x.Slow
 	}
 	return ""
+}
+
+func (x *WorkerView) GetSlowLink() *SlowLink {
+	if x != nil {
+		return x.SlowLink
+	}
+	return nil
 }
 
 func (x *WorkerView) GetLatencyMicros() int64 {
@@ -905,7 +913,7 @@ var File_messages_placement_proto protoreflect.FileDescriptor
 const file_messages_placement_proto_rawDesc = "" +
 	"\n" +
 	"\x18messages/placement.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"W\n" +
+	"tiercel.v1\x1a\x16messages/catalog.proto\x1a\x17messages/envelope.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"W\n" +
 	"\fScoreWorkers\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12-\n" +
 	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\"\xfc\x01\n" +
@@ -933,13 +941,14 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\areached\x18\x02 \x03(\v2$.tiercel.v1.VolumeRound.ReachedEntryR\areached\x1aR\n" +
 	"\fReachedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"\x80\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.tiercel.v1.WorkerViewR\x05value:\x028\x01\"\xb3\x02\n" +
 	"\n" +
 	"WorkerView\x122\n" +
 	"\x06report\x18\x01 \x01(\v2\x1a.tiercel.v1.CapacityReportR\x06report\x12*\n" +
 	"\x11report_age_micros\x18\x02 \x01(\x03R\x0freportAgeMicros\x12\x18\n" +
 	"\areached\x18\x03 \x01(\bR\areached\x12\x12\n" +
-	"\x04slow\x18\x04 \x01(\tR\x04slow\x12%\n" +
+	"\x04slow\x18\x04 \x01(\tR\x04slow\x121\n" +
+	"\tslow_link\x18\b \x01(\v2\x14.tiercel.v1.SlowLinkR\bslowLink\x12%\n" +
 	"\x0elatency_micros\x18\x05 \x01(\x03R\rlatencyMicros\x12#\n" +
 	"\rgranted_bytes\x18\x06 \x01(\x04R\fgrantedBytes\x12\x18\n" +
 	"\asuspect\x18\a \x01(\tR\asuspect\"e\n" +
@@ -1018,9 +1027,10 @@ var file_messages_placement_proto_goTypes = []any{
 	nil,                           // 12: tiercel.v1.VolumeRound.ReachedEntry
 	(*ClusterStatusReply)(nil),    // 13: tiercel.v1.ClusterStatusReply
 	(*CapacityReport)(nil),        // 14: tiercel.v1.CapacityReport
-	(*Header)(nil),                // 15: tiercel.v1.Header
-	(*Error)(nil),                 // 16: tiercel.v1.Error
-	(*VolumeRow)(nil),             // 17: tiercel.v1.VolumeRow
+	(*SlowLink)(nil),              // 15: tiercel.v1.SlowLink
+	(*Header)(nil),                // 16: tiercel.v1.Header
+	(*Error)(nil),                 // 17: tiercel.v1.Error
+	(*VolumeRow)(nil),             // 18: tiercel.v1.VolumeRow
 }
 var file_messages_placement_proto_depIdxs = []int32{
 	4,  // 0: tiercel.v1.ScoreWorkers.round:type_name -> tiercel.v1.VolumeRound
@@ -1030,21 +1040,22 @@ var file_messages_placement_proto_depIdxs = []int32{
 	13, // 4: tiercel.v1.VolumeRound.status:type_name -> tiercel.v1.ClusterStatusReply
 	12, // 5: tiercel.v1.VolumeRound.reached:type_name -> tiercel.v1.VolumeRound.ReachedEntry
 	14, // 6: tiercel.v1.WorkerView.report:type_name -> tiercel.v1.CapacityReport
-	15, // 7: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
-	8,  // 8: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
-	4,  // 9: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
-	15, // 10: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
-	15, // 11: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
-	16, // 12: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
-	10, // 13: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
-	17, // 14: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
-	5,  // 15: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
-	5,  // 16: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
-	17, // [17:17] is the sub-list for method output_type
-	17, // [17:17] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	15, // 7: tiercel.v1.WorkerView.slow_link:type_name -> tiercel.v1.SlowLink
+	16, // 8: tiercel.v1.ExplainScores.header:type_name -> tiercel.v1.Header
+	8,  // 9: tiercel.v1.ExplainScores.request:type_name -> tiercel.v1.ExplainPlacement
+	4,  // 10: tiercel.v1.ExplainScores.round:type_name -> tiercel.v1.VolumeRound
+	16, // 11: tiercel.v1.ExplainPlacement.header:type_name -> tiercel.v1.Header
+	16, // 12: tiercel.v1.ExplainPlacementReply.header:type_name -> tiercel.v1.Header
+	17, // 13: tiercel.v1.ExplainPlacementReply.error:type_name -> tiercel.v1.Error
+	10, // 14: tiercel.v1.ExplainPlacementReply.workers:type_name -> tiercel.v1.JudgedWorker
+	18, // 15: tiercel.v1.ExplainPlacementReply.volumes:type_name -> tiercel.v1.VolumeRow
+	5,  // 16: tiercel.v1.ScoreWorkersReply.WorkersEntry.value:type_name -> tiercel.v1.WorkerView
+	5,  // 17: tiercel.v1.VolumeRound.ReachedEntry.value:type_name -> tiercel.v1.WorkerView
+	18, // [18:18] is the sub-list for method output_type
+	18, // [18:18] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_messages_placement_proto_init() }
@@ -1054,6 +1065,7 @@ func file_messages_placement_proto_init() {
 	}
 	file_messages_catalog_proto_init()
 	file_messages_envelope_proto_init()
+	file_messages_network_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_worker_proto_init()

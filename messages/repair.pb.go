@@ -31,6 +31,8 @@ type AskBandwidth struct {
 	Job           uint64                 `protobuf:"varint,2,opt,name=job,proto3" json:"job,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Volume        uint64                 `protobuf:"varint,4,opt,name=volume,proto3" json:"volume,omitempty"`
+	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume this worker has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -89,6 +91,20 @@ func (x *AskBandwidth) GetBytes() uint64 {
 func (x *AskBandwidth) GetVolume() uint64 {
 	if x != nil {
 		return x.Volume
+	}
+	return 0
+}
+
+func (x *AskBandwidth) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *AskBandwidth) GetCopiedBytes() uint64 {
+	if x != nil {
+		return x.CopiedBytes
 	}
 	return 0
 }
@@ -1368,12 +1384,14 @@ var File_messages_repair_proto protoreflect.FileDescriptor
 const file_messages_repair_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/repair.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"z\n" +
+	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x15messages/worker.proto\"\xb1\x01\n" +
 	"\fAskBandwidth\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
-	"\x06volume\x18\x04 \x01(\x04R\x06volume\"\xa7\x01\n" +
+	"\x06volume\x18\x04 \x01(\x04R\x06volume\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x12!\n" +
+	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\"\xa7\x01\n" +
 	"\x10BandwidthGranted\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x10\n" +
 	"\x03job\x18\x02 \x01(\x04R\x03job\x12\x14\n" +

@@ -3187,6 +3187,7 @@ type JobRow struct {
 	EndedUnixMs     int64                  `protobuf:"varint,11,opt,name=ended_unix_ms,json=endedUnixMs,proto3" json:"ended_unix_ms,omitempty"` // 0: not ended
 	TotalBytes      uint64                 `protobuf:"varint,12,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
 	DoneBytes       uint64                 `protobuf:"varint,13,opt,name=done_bytes,json=doneBytes,proto3" json:"done_bytes,omitempty"`
+	PartialBytes    uint64                 `protobuf:"varint,19,opt,name=partial_bytes,json=partialBytes,proto3" json:"partial_bytes,omitempty"` // the part of done_bytes that is in unfinished copies
 	TotalItems      uint64                 `protobuf:"varint,14,opt,name=total_items,json=totalItems,proto3" json:"total_items,omitempty"`
 	DoneItems       uint64                 `protobuf:"varint,15,opt,name=done_items,json=doneItems,proto3" json:"done_items,omitempty"` // copies, volumes or files, by kind
 	Blockers        []string               `protobuf:"bytes,16,rep,name=blockers,proto3" json:"blockers,omitempty"`
@@ -3313,6 +3314,13 @@ func (x *JobRow) GetTotalBytes() uint64 {
 func (x *JobRow) GetDoneBytes() uint64 {
 	if x != nil {
 		return x.DoneBytes
+	}
+	return 0
+}
+
+func (x *JobRow) GetPartialBytes() uint64 {
+	if x != nil {
+		return x.PartialBytes
 	}
 	return 0
 }
@@ -4186,7 +4194,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x8c\x01\xe2\xf4\x18\x87\x01\n" +
 	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd2\x01\n" +
 	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa1\x01\xe2\xf4\x18\x9c\x01\n" +
-	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\"\xf2\x04\n" +
+	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\"\x97\x05\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
@@ -4204,7 +4212,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vtotal_bytes\x18\f \x01(\x04R\n" +
 	"totalBytes\x12\x1d\n" +
 	"\n" +
-	"done_bytes\x18\r \x01(\x04R\tdoneBytes\x12\x1f\n" +
+	"done_bytes\x18\r \x01(\x04R\tdoneBytes\x12#\n" +
+	"\rpartial_bytes\x18\x13 \x01(\x04R\fpartialBytes\x12\x1f\n" +
 	"\vtotal_items\x18\x0e \x01(\x04R\n" +
 	"totalItems\x12\x1d\n" +
 	"\n" +

@@ -722,9 +722,12 @@ type CapacityReport struct {
 	Warnings                []*Warning `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`                                   // up to 16 messages for operators about this node, or about the nodes of a sum
 	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"`            // time to make a small write durable; 0: not known
 	SyncPageNanos           uint64     `protobuf:"varint,42,opt,name=sync_page_nanos,json=syncPageNanos,proto3" json:"sync_page_nanos,omitempty"` // time of syncs for each page that the disk transferred meanwhile
-	SlowDisks               []string   `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`                // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// Network traffic of the whole host in the last interval; 0: not known.
+	InboundBytesPerSecond  uint64   `protobuf:"varint,43,opt,name=inbound_bytes_per_second,json=inboundBytesPerSecond,proto3" json:"inbound_bytes_per_second,omitempty"`
+	OutboundBytesPerSecond uint64   `protobuf:"varint,44,opt,name=outbound_bytes_per_second,json=outboundBytesPerSecond,proto3" json:"outbound_bytes_per_second,omitempty"`
+	SlowDisks              []string `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"` // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *CapacityReport) Reset() {
@@ -904,6 +907,20 @@ func (x *CapacityReport) GetSyncPageNanos() uint64 {
 	return 0
 }
 
+func (x *CapacityReport) GetInboundBytesPerSecond() uint64 {
+	if x != nil {
+		return x.InboundBytesPerSecond
+	}
+	return 0
+}
+
+func (x *CapacityReport) GetOutboundBytesPerSecond() uint64 {
+	if x != nil {
+		return x.OutboundBytesPerSecond
+	}
+	return 0
+}
+
 func (x *CapacityReport) GetSlowDisks() []string {
 	if x != nil {
 		return x.SlowDisks
@@ -911,7 +928,7 @@ func (x *CapacityReport) GetSlowDisks() []string {
 	return nil
 }
 
-// Placement -> membership: workers whose disk is much slower than the others.
+// Placement -> membership: workers whose disk or link is much slower than the others.
 type SlowDisks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nodes         []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
@@ -3269,7 +3286,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xa6\a\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\x9a\b\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -3302,7 +3319,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\bwarnings\x18) \x03(\v2\x13.tiercel.v1.WarningR\bwarnings\x12\x1f\n" +
 	"\vsync_micros\x18\x13 \x01(\x04R\n" +
 	"syncMicros\x12&\n" +
-	"\x0fsync_page_nanos\x18* \x01(\x04R\rsyncPageNanos\x12\x1d\n" +
+	"\x0fsync_page_nanos\x18* \x01(\x04R\rsyncPageNanos\x127\n" +
+	"\x18inbound_bytes_per_second\x18+ \x01(\x04R\x15inboundBytesPerSecond\x129\n" +
+	"\x19outbound_bytes_per_second\x18, \x01(\x04R\x16outboundBytesPerSecond\x12\x1d\n" +
 	"\n" +
 	"slow_disks\x18\x14 \x03(\tR\tslowDisks\"!\n" +
 	"\tSlowDisks\x12\x14\n" +

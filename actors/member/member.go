@@ -76,6 +76,7 @@ type Member struct {
 	// greetRounds counts the calls of greetSilent.
 	greetRounds int
 	probing     probing
+	linkTests   map[uint64]*linkTest // by request
 	capacity    *messages.CapacityReport
 	savedPeers  []string // addresses in node.yaml
 	saving      bool
@@ -110,7 +111,7 @@ func claimOf(g *messages.Greet) health.Claim {
 func New(cfg Config) *Member {
 	return &Member{
 		cfg: cfg, answered: make(map[string]bool), peers: make(map[string]*peer), checks: make(map[uint64]*check),
-		moved: make(map[string]bool),
+		moved: make(map[string]bool), linkTests: make(map[uint64]*linkTest),
 	}
 }
 
@@ -131,6 +132,16 @@ func (m *Member) Receive(ctx *runtime.Context, msg any) {
 		m.onAreYouThere(ctx, msg)
 	case *messages.IAmHere:
 		m.onIAmHere(ctx, msg)
+	case *messages.TestLink:
+		m.onTestLink(ctx, msg)
+	case *messages.Padding:
+		ctx.Reply(&messages.PaddingReply{Header: messages.ReplyHeader(msg.Header)})
+	case *messages.PaddingReply:
+		m.endLinkTest(ctx, msg.Header.GetRequest(), true)
+	case linkTestDue:
+		m.endLinkTest(ctx, msg.request, false)
+	case *messages.Progress:
+		m.onProgress(msg)
 	case *messages.ListWorkersReply:
 		m.onExpectedWorker(ctx, msg)
 	case *messages.ClusterStatusReply:

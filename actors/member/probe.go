@@ -38,10 +38,10 @@ func (m *Member) probe(ctx *runtime.Context) {
 		skip = nil
 	}
 	report := &messages.NetworkReport{
-		Node: self, Reached: p.prober.Reached(silent),
+		Node: self, Reached: p.prober.Reached(silent), Waiting: waiting,
 		Problems: slices.Concat(p.prober.Problems(skip), p.backlogs.Update(sent, ctx.Now())),
 	}
-	found := len(report.Problems)+len(report.Reached) > 0
+	found := len(report.Problems)+len(report.Reached)+len(waiting) > 0
 	if m.master != nil && (found || p.reported) {
 		ctx.Send(ctx.Runtime().Master(messages.CoordinatorPath), report)
 	}
@@ -62,7 +62,7 @@ func (m *Member) transfers(ctx *runtime.Context, nodes []string) (sent []network
 	for _, node := range nodes {
 		if t, ok := byAddress[m.peers[node].address]; ok {
 			sent = append(sent, network.Sent{Peer: node, Bytes: t.SentBytes, Backlogged: t.Backlogged})
-			if t.Oldest >= network.RoundEvery/2 {
+			if t.Oldest >= network.RoundEvery/5 {
 				waiting = append(waiting, node)
 			}
 		}

@@ -188,6 +188,9 @@ func (m *Member) onMasterReady(ctx *runtime.Context, r *messages.MasterReady) {
 		return
 	}
 	fresh := m.master == nil || m.epoch().Less(epoch) || m.master.Node != r.Node
+	if old := m.master.GetNetwork(); fresh && r.Node == string(ctx.Runtime().Node()) && len(old.GetSlowLinks()) > 0 {
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), old) // so that the new master avoids them, too
+	}
 	m.master, m.masterSeenAt, m.noMasterReason = r, ctx.Now(), ""
 	ctx.Runtime().SetMaster(model.NodeID(r.Node))
 	if r.Address != "" {

@@ -73,6 +73,8 @@ type Runtime interface {
 	Resolve(address string) []string
 	// Transfers returns the state of the bulk transport to each peer, in a stable order.
 	Transfers() []Transfer
+	// Traffic returns the bytes that all processes of the host have received and sent, or zeros if that is not known.
+	Traffic() (in, out uint64)
 	// Halt ends the node when it cannot continue safely (a failed fsync of the log, for instance). Live: logs the
 	// reason and ends the process with status 1. Simulated: the node crashes.
 	Halt(reason error)

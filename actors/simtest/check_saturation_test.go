@@ -33,6 +33,10 @@ func (o loadObserver) Receiving(self, from *actor.PID, msg any) {
 		if m.Suspect != "" {
 			o.story.violate("the healthy worker %s was suspected under load: %s", m.Suspect, m.Cause)
 		}
+	case *messages.MasterReady:
+		for _, l := range m.Network.GetSlowLinks() {
+			o.story.violate("the busy link of %s counts as slow: %s", l.Host, l.Reason())
+		}
 	case *messages.LeadershipChanged:
 		o.story.violate("the load caused an election")
 	}

@@ -28,13 +28,16 @@ type saturated struct {
 	files   []string
 }
 
-func newSaturated(t *testing.T, params Params, volumeBytes uint64) *saturated {
+func newSaturated(t *testing.T, params Params, volumeBytes uint64, changes ...func(*messages.Settings)) *saturated {
 	c := &saturated{load: &loadWatch{}}
 	params.LargeCatalog, params.ArchiveEvery = true, 5*time.Second
 	params.observe = func(h *host, rt runtime.Runtime) vfs.FS {
 		h.tune = func(opt *actors.Options) {
 			opt.MaxVolumeBytes, opt.CapacityBytes, opt.Settings.BackgroundBytesPerSecond = volumeBytes, 512<<20, 0
 			opt.Settings.ScrubBytesPerSecond, h.story.limited = 0, false
+			for _, change := range changes {
+				change(opt.Settings)
+			}
 		}
 		o := newObserver(h, rt.FS())
 		sim.Observe(rt, loadObserver{o, c.load})

@@ -44,6 +44,6 @@ func TestStory_TheLogWarnsOnlyWhereSomebodyHasToAct(t *testing.T) {
 	write(15 * time.Second)
 	lines := strings.Split(strings.TrimSpace(log.String()), "\n")
 	require.Len(t, lines, 1, "%s", log.String())
-	assert.Contains(t, lines[0], "a disk is much slower than the others")
+	assert.Contains(t, lines[0], "a disk or link is much slower than the others")
 	assert.Contains(t, lines[0], string(slow.name))
 }

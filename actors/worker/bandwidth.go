@@ -32,6 +32,7 @@ func (t *turns) take(now time.Time, rate, bytes uint64, load float64) time.Durat
 func (w *Worker) requestBandwidth(ctx *runtime.Context, s *settling) {
 	ctx.Request(ctx.Runtime().PeerAt(s.to.GetAddress(), w.cfg.RepairPath), &messages.AskBandwidth{
 		Header: &messages.Header{Request: s.requestID}, Job: s.req.Job, Bytes: s.bytes, Volume: s.req.Volume,
+		Node: string(ctx.Runtime().Node()), CopiedBytes: s.at(),
 	})
 	ctx.After(grantTimeout.Get(ctx), settleDue{s.req.Volume, s.requestID})
 }

@@ -147,6 +147,9 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 		}
 	}
 	w.capacity.SyncMicros, w.capacity.SyncPageNanos = w.syncMicros, uint64(w.syncs.pageTime())
+	in, out := ctx.Runtime().Traffic()
+	w.capacity.InboundBytesPerSecond = w.inbound.measure(ctx.Now(), in)
+	w.capacity.OutboundBytesPerSecond = w.outbound.measure(ctx.Now(), out)
 	w.reportCapacity(ctx)
 	w.announceDamage(ctx, states)
 	w.checkSuspects(ctx)

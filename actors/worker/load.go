@@ -44,3 +44,17 @@ func (l *load) measure(now time.Time, disk diskCounter) {
 	}
 	l.whole, l.foreground = min(1, float64(busy)/float64(span)), min(1, float64(foreground)/float64(span))
 }
+
+// rate derives bytes per second from a counter.
+type rate struct {
+	total, perSecond uint64
+	at               time.Time
+}
+
+// measure returns the rate of the last interval of at least half a second.
+func (r *rate) measure(now time.Time, total uint64) uint64 {
+	if span := now.Sub(r.at); span >= time.Second/2 {
+		*r = rate{total, uint64(float64(total-min(total, r.total)) / span.Seconds()), now}
+	}
+	return r.perSecond
+}

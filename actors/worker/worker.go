@@ -54,6 +54,7 @@ type Worker struct {
 	orders               []order     // orders that wait for the higher epoch
 	master               *actor.PID  // coordinator of the newest epoch; nil before its first order
 	load                 load
+	inbound, outbound    rate // of the host
 	settling             map[uint64]*settling
 	settings             *messages.Settings // nil until received, which means no limits
 	incoming             turns              // rate limit for settling

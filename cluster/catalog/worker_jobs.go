@@ -116,6 +116,7 @@ func (c *Catalog) updateJob(e entry, update *messages.UpdateJob) *messages.Comma
 		update.OwnerGeneration, update.OwnerTerm, e.cmd.ProposedUnixMs
 	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems =
 		update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
+	row.PartialBytes = min(update.PartialBytes, update.DoneBytes)
 	row.Blockers, row.Quarantined = update.Blockers, update.Quarantined
 	c.setJob(row)
 	return &messages.CommandResult{Id: row.Id}

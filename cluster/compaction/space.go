@@ -23,6 +23,10 @@ type Space struct {
 	Squeezed map[string]bool
 	// Maintenance has the workers whose hosts are in maintenance.
 	Maintenance map[string]bool
+	// Awaited has the workers that are not decommissioned and have not left. Repairing is true while a job restores
+	// missing copies.
+	Awaited   map[string]bool
+	Repairing bool
 	// Readers has the pins of readers on emptied volumes, by node.
 	Readers map[string][]*messages.ReaderPin
 	Workers map[string]*messages.WorkerView // by node
@@ -44,7 +48,7 @@ func (s *Space) Movable() []*messages.VolumeRow {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
 		return row.State == messages.VolumeState_SEALED && !Damaged(row) &&
-			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row))
+			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row) || s.awaitsRepair(row))
 	})
 }
 
@@ -53,6 +57,21 @@ func (s *Space) Movable() []*messages.VolumeRow {
 func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
 	planned := func(m *messages.VolumeMember) bool { return s.Maintenance[m.Node] }
 	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == Roomy
+}
+
+// awaitsRepair reports whether a volume must not be merged yet, because copies are being restored or one of its own is
+// missing. Repair sends one copy where a merge sends all, and both would move the same bytes at once.
+func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
+	missing := func(m *messages.VolumeMember) bool {
+		return s.Awaited[m.Node] && (!m.Verified && !m.Damaged || !s.Workers[m.Node].GetReached())
+	}
+	return (s.Repairing || slices.ContainsFunc(row.Members, missing)) && !s.freeable(row, s.Pressure(row))
+}
+
+// RestoresCopies reports whether a job is replacing the copies of a lost worker.
+func RestoresCopies(j *messages.JobRow) bool {
+	return (j.Kind == messages.JobKind_REPAIR || j.Kind == messages.JobKind_EVACUATION) &&
+		j.State == messages.JobState_RUNNING && (len(j.Blockers) == 0 || j.PartialBytes > 0)
 }
 
 // overdue reports whether a volume should be compacted although a backup holds it. An earlier backup has held it, too,

@@ -17,7 +17,7 @@ type Candidate struct {
 	Licensed bool
 	Voter    bool
 	DiskType string // nvme, ssd, hdd
-	SlowDisk bool   // it is much slower than the others at the moment
+	SlowDisk bool   // its disk, or its link, is much slower than the others at the moment
 	Free     uint64 // bytes
 	Total    uint64 // bytes
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/names"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
@@ -32,6 +34,24 @@ func statusOf(findings []finding, nodes []string, rows []*messages.WorkerRow) *m
 	})
 	for _, pairs := range [][]*messages.HostPair{cut, slow, full} {
 		s.Pairs = append(s.Pairs, pairs[:min(len(pairs), maxNamedPairs)]...)
+	}
+	return s
+}
+
+// WithSlowLinks adds the slow links of the workers that are alive to a status, which may be nil.
+func WithSlowLinks(
+	s *messages.NetworkStatus, views map[string]*messages.WorkerView, nodes []string, rows []*messages.WorkerRow,
+) *messages.NetworkStatus {
+	for i, node := range nodes {
+		l := views[node].GetSlowLink()
+		if l == nil || rows[i].State >= messages.WorkerState_UNREACHABLE || len(s.GetSlowLinks()) >= maxNamedPairs ||
+			slices.ContainsFunc(s.GetSlowLinks(), func(named *messages.SlowLink) bool { return named.Host == l.Host }) {
+			continue
+		}
+		host, _ := names.HostsOf(nodes, rows).Find(l.Host) // it has this worker
+		s, l = cmp.Or(s, &messages.NetworkStatus{}), proto.CloneOf(l)
+		l.Name = &messages.HostPair_End{Host: host.Name, Workers: host.Nodes[:min(len(host.Nodes), maxNamedWorkers)]}
+		s.SlowLinks = append(s.SlowLinks, l)
 	}
 	return s
 }
@@ -86,7 +106,7 @@ func commonHost(pairs []*messages.HostPair) (host string) {
 	return host
 }
 
-// Warnings returns one warning for each kind of problem in a status, which may be nil.
+// Warnings returns one warning for each slow link and each kind of pair in a status, which may be nil.
 func Warnings(s *messages.NetworkStatus) (out []*messages.Warning) {
 	var cut, slow, full []string
 	for _, p := range s.GetPairs() {
@@ -103,6 +123,11 @@ func Warnings(s *messages.NetworkStatus) (out []*messages.Warning) {
 		out = append(out, warning.NetworkCut.Newf("the network is cut in one or both directions %s, although these "+
 			"workers are running; check the firewalls and routes between the hosts, and --advertise",
 			warning.NamedOf(cut, int(s.Cut))))
+	}
+	for _, l := range s.GetSlowLinks() {
+		out = append(out, warning.NetworkSlow.Newf("the network link of %s is slow: %s; new content avoids it if "+
+			"there are enough other hosts; check its negotiated speed, packet loss and traffic shaping",
+			describe(l.Name), l.Reason()))
 	}
 	if len(slow) > 0 {
 		out = append(out, warning.NetworkSlow.Newf("the network is slow: a round trip takes %s; look for packet loss, "+

@@ -17,8 +17,10 @@ type Worker struct {
 	Node    string
 	State   messages.WorkerState
 	Suspect string // why it gets no new data for now, or ""
-	Slow    string // why its disk is slow, or ""; a slow disk is the last resort
+	Slow    string // why its disk or link is slow, or ""; a slow worker is the last resort
 	Failing string // the error of its disk, or ""
+	// SlowLink: Slow is about the link.
+	SlowLink bool
 	// Watermark explains that the disk is too full for new volumes; otherwise it is empty.
 	Watermark string
 	// ReadOnlyShare is the configured used share at which it stops taking writes; 0: none.
@@ -82,6 +84,7 @@ const (
 	Full           Refusal = "full"
 	TooSmall       Refusal = "too_small"
 	InMaintenance  Refusal = "maintenance"
+	SlowLink       Refusal = "slow_link"
 	SlowDisk       Refusal = "slow_disk"
 	SameHost       Refusal = "same_host"
 )
@@ -114,8 +117,10 @@ func refuse(w *Worker, bytes uint64) (Refusal, string) {
 		return Full, fmt.Sprintf("%d bytes are writable, too little for another volume", w.Writable)
 	case w.Writable < bytes:
 		return TooSmall, fmt.Sprintf("%d bytes are writable, %d are asked for", w.Writable, bytes)
-	case w.Maintenance: // the last two, because Pick may lift them
+	case w.Maintenance: // the last three, because Pick may lift them
 		return InMaintenance, "its host is in maintenance"
+	case w.SlowLink:
+		return SlowLink, w.Slow
 	case w.Slow != "":
 		return SlowDisk, w.Slow
 	}
@@ -144,9 +149,12 @@ type Request struct {
 func Pick(req Request, workers []Worker, by Ranking) (members []string, judged []Evaluation) {
 	byNode, judged := evaluate(req, workers, by)
 	d := domainsOf(req.Existing, byNode)
-	if members = choose(req, nil, judged, byNode, d); len(members) < req.Copies {
-		lift(judged, SlowDisk) // a slow copy is better than none
-		members = choose(req, members, judged, byNode, d)
+	members = choose(req, nil, judged, byNode, d)
+	for _, slow := range []Refusal{SlowDisk, SlowLink} {
+		if len(members) < req.Copies {
+			lift(judged, slow) // a slow copy is better than none
+			members = choose(req, members, judged, byNode, d)
+		}
 	}
 	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
 		lift(judged, InMaintenance)

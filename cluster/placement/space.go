@@ -32,6 +32,9 @@ func WorkerOf(node string, row *messages.WorkerRow, v *messages.WorkerView, clus
 		Latency: time.Duration(v.GetLatencyMicros()) * time.Microsecond, HasLatency: v.GetLatencyMicros() > 0,
 		Maintenance: cluster.InMaintenance(node, row),
 	}
+	if l := v.GetSlowLink(); l != nil {
+		w.Slow, w.SlowLink = l.Reason(), true
+	}
 	if !grant.Has(license.DiskPlacement) {
 		w.DiskType = ""
 	}

@@ -44,6 +44,12 @@ func (p *planner) follow() {
 		}
 		p.routeLarge(t, plans[t])
 	}
+	slowLink := func(node string) bool { return p.byNode[node].SlowLink }
+	for i, a := range p.actions {
+		if plan := plans[a.Tier]; a.Planned && plan != nil && plan.ready && plan.best.slow == 0 {
+			p.actions[i].Urgent = plan.best.copies >= len(a.Replicas) && slices.ContainsFunc(a.Replicas, slowLink)
+		}
+	}
 }
 
 // tierPlan is the working state of follow for one tier.

@@ -22,7 +22,7 @@ const (
 	CauseMoreRacks       = "the copies of a new volume can be in more racks"
 	CauseSpare           = "its primary has another open volume, and other workers have taken over the rest"
 	CauseCut             = "the network between its primary and a follower is cut"
-	CauseSlowDisk        = "a new volume needs no slow disk, or has its primary on another"
+	CauseSlow            = "a new volume needs no slow disk or link, or has its primary on another"
 	CauseHigherScore     = "other workers have disks that suit the tier better, or much more free space"
 )
 
@@ -31,7 +31,7 @@ type place struct {
 	copies, dcs, racks int
 	// maintenance is how many of the workers are on hosts in maintenance.
 	maintenance int
-	// slow is how many of the workers have a slow disk; the primary counts twice.
+	// slow is how many of the workers have a slow disk or link; the primary counts twice.
 	slow int
 	// cut is how many followers the primary cannot reach.
 	cut int
@@ -55,7 +55,7 @@ func whyMove(old, best place, wanted int) string {
 	case best.cut != old.cut:
 		return when(best.cut < old.cut, CauseCut)
 	case best.slow != old.slow:
-		return when(best.slow < old.slow, CauseSlowDisk)
+		return when(best.slow < old.slow, CauseSlow)
 	case best.dcs != old.dcs:
 		return when(best.dcs > old.dcs, CauseMoreDatacenters)
 	case best.racks != old.racks:

@@ -21,6 +21,7 @@ type Action struct {
 	Cause      string   // Seal, Create
 	Large      bool     // Create: for large writes
 	Planned    bool     // Seal: the volume works, so its writes in flight finish first
+	Urgent     bool     // Seal: planned, but its writes in flight are faster if they start again elsewhere
 }
 
 // Kind says what an Action does.

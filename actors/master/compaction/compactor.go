@@ -173,8 +173,10 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.Settings, space.Backups = c.cluster.GetSettings(), c.cluster.GetPins()
 	space.RunningMs, space.Evictable = s.Expiry.GetRunningMs(), s.Evictable
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
-	space.Maintenance = make(map[string]bool)
+	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
+	space.Maintenance, space.Awaited = make(map[string]bool), make(map[string]bool)
 	for i, node := range c.nodes {
+		space.Awaited[node] = c.workers[i].State < messages.WorkerState_DECOMMISSIONED
 		if c.cluster.InMaintenance(node, c.workers[i]) {
 			space.Maintenance[node] = true
 		}

@@ -8,6 +8,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/network"
 	"tiercel/cluster/warning"
 	"tiercel/cluster/workers"
 	"tiercel/messages"
@@ -131,6 +132,7 @@ func (c *Coordinator) onAnnounceDue(ctx *runtime.Context) {
 	copy(c.announced[:], c.announced[1:])
 	c.announced[len(c.announced)-1] = c.roster.Newest()
 	c.networkStatus, c.Cuts = c.network.Judge(string(ctx.Runtime().Node()), c.Nodes, c.Rows, ctx.Now())
+	c.networkStatus = network.WithSlowLinks(c.networkStatus, c.Scores, c.Nodes, c.Rows)
 	c.announce(ctx)
 }
 

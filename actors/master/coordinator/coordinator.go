@@ -126,6 +126,7 @@ func (c *Coordinator) Receive(ctx *runtime.Context, msg any) {
 		c.onCapacity(ctx, m)
 	case *messages.NetworkReport:
 		c.network.Report(m, ctx.Now())
+		ctx.Send(ctx.Runtime().Local(messages.PlacementPath), m)
 	case *messages.SpaceReport:
 		c.onSpace(m)
 	case *messages.WrongClocks:

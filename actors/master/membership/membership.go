@@ -54,7 +54,7 @@ type Membership struct {
 	describes  []request[*messages.DescribeMaster] // likewise
 	installs   []installing
 	lag        map[string]*messages.FollowerLag // of the workers whose copies are behind
-	slow       []string                         // nodes whose disk is much slower than the others
+	slow       []string                         // nodes whose disk or link is much slower than the others
 	// clocksWrong is true while the coordinator has warnings about clocks.
 	clocksWrong bool
 

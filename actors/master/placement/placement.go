@@ -10,6 +10,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/health"
+	"tiercel/cluster/network"
 	rules "tiercel/cluster/placement"
 	"tiercel/messages"
 )
@@ -27,6 +28,7 @@ type Scorer struct {
 	latency   map[string]*messages.WorkerLatency // by node
 	suspects  health.Suspects
 	slow      health.SlowDisks
+	links     *network.SlowLinks
 	slowNodes []string
 }
 
@@ -34,7 +36,10 @@ type compareDue struct{}
 
 // New makes the actor.
 func New(cfg Config) *Scorer {
-	return &Scorer{cfg: cfg, disks: make(map[string]*rules.Space), latency: make(map[string]*messages.WorkerLatency)}
+	return &Scorer{
+		cfg: cfg, disks: make(map[string]*rules.Space), latency: make(map[string]*messages.WorkerLatency),
+		links: network.NewSlowLinks(),
+	}
 }
 
 // Receive handles one message.
@@ -43,6 +48,13 @@ func (p *Scorer) Receive(ctx *runtime.Context, msg any) {
 	case *actor.Started, compareDue:
 		ctx.After(p.cfg.CompareEvery, compareDue{})
 		p.detectSlowDisks(ctx)
+		p.testLinks(ctx)
+	case *messages.NetworkReport:
+		p.links.Report(m, ctx.Now())
+	case *messages.NetworkStatus:
+		p.links.Adopt(m.SlowLinks, ctx.Now())
+	case *messages.TestLinkReply:
+		p.links.Tested(m, p.endpoints(ctx.Now()), ctx.Now())
 	case *messages.CapacityReport:
 		p.disks[m.Node] = &rules.Space{Report: m, At: ctx.Now()}
 		p.suspects.MarkAlive(m.Node, ctx.Now())
@@ -96,7 +108,9 @@ func (p *Scorer) views(now time.Time, round *messages.VolumeRound) map[string]*m
 		nodes = slices.Sorted(maps.Keys(p.disks)) // includes workers that have joined since the last round
 	}
 	for _, node := range nodes {
-		v := &messages.WorkerView{Slow: p.slow.Reason(node), LatencyMicros: p.latency[node].GetMicros()}
+		v := &messages.WorkerView{
+			Slow: p.slow.Reason(node), SlowLink: p.slowLink(node), LatencyMicros: p.latency[node].GetMicros(),
+		}
 		if d := p.disks[node]; d != nil {
 			v.Report, v.ReportAgeMicros, v.Reached = d.Report, now.Sub(d.At).Microseconds(), d.Present(now)
 		}

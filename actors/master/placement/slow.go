@@ -9,8 +9,8 @@ import (
 	"tiercel/messages"
 )
 
-// detectSlowDisks finds disks that are much slower than the others. It sends them to actors/master/membership, so that
-// their nodes do not lead.
+// detectSlowDisks finds disks that are much slower than the others. It sends their nodes, and those with a slow link,
+// to actors/master/membership, so that they do not lead.
 func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	if p.round == nil {
 		return
@@ -29,14 +29,18 @@ func (p *Scorer) detectSlowDisks(ctx *runtime.Context) {
 	p.slow.Update(disks, ctx.Now())
 	var slow []string
 	for _, d := range disks {
-		switch reason, was := p.slow.Reason(d.Node), slices.Contains(p.slowNodes, d.Node); {
+		reason := p.slow.Reason(d.Node)
+		if l := p.slowLink(d.Node); l != nil {
+			reason = l.Reason()
+		}
+		switch was := slices.Contains(p.slowNodes, d.Node); {
 		case reason != "":
 			if slow = append(slow, d.Node); !was {
-				ctx.Log().Warn("a disk is much slower than the others; new content goes elsewhere "+
+				ctx.Log().Warn("a disk or link is much slower than the others; new content goes elsewhere "+
 					"if enough workers are left", "worker", d.Node, "reason", reason)
 			}
 		case was:
-			ctx.Log().Info("a disk is as fast as the others again", "worker", d.Node)
+			ctx.Log().Info("a disk or link is as fast as the others again", "worker", d.Node)
 		}
 	}
 	p.slowNodes = slow

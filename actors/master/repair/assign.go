@@ -16,6 +16,7 @@ import (
 type assignment struct {
 	replication.Step
 	id, replicaGen uint64
+	copied         uint64 // bytes
 }
 
 const (
@@ -26,9 +27,9 @@ const (
 
 // assignSteps adds the new steps of the plan, and those still in progress, to the work of their jobs.
 func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
-	add := func(id uint64, s replication.Step) {
+	add := func(s *assignment) {
 		work[s.JobID].Steps = append(work[s.JobID].Steps, &messages.JobStep{
-			Id: id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why,
+			Id: s.id, Kind: uint32(s.Kind), Volume: r.rows[s.Volume], Node: s.Node, Why: s.Why, CopiedBytes: s.copied,
 		})
 	}
 	for _, s := range r.output.Steps {
@@ -37,14 +38,14 @@ func (r *Repair) assignSteps(now time.Time, work map[uint64]*messages.JobWork) {
 			r.behind[s.Node] = now
 		}
 		if s.Kind == replication.AddReplica || s.Kind == replication.RemoveReplica {
-			add(0, s)
+			add(&assignment{Step: s})
 		} else if r.copies[key] == nil {
 			r.step++
-			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Node).GetReplicaGen()}
+			r.copies[key] = &assignment{s, r.step, r.rows[s.Volume].MemberOn(s.Node).GetReplicaGen(), 0}
 		}
 	}
 	for _, a := range r.assignments() {
-		add(a.id, a.Step)
+		add(a)
 	}
 }
 

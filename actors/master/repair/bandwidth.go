@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
 
@@ -29,6 +30,9 @@ const maxGrantWait = 30 * time.Second
 // onAskBandwidth grants bytes to a job as soon as the cluster's limit and the job's own allow it. It refuses a job
 // that is paused or aborted. A finished job may still have a late copy, which continues.
 func (r *Repair) onAskBandwidth(ctx *runtime.Context, m *messages.AskBandwidth) {
+	if a := r.copies[replication.Copy{Volume: m.Volume, Node: m.Node}]; a != nil {
+		a.copied = m.CopiedBytes
+	}
 	j := r.job(m.Job)
 	switch {
 	case r.status == nil:

@@ -57,7 +57,7 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 		return
 	}
 	if row := w.Job; j.work == nil && row != nil {
-		j.doneBytes, j.doneItems = row.DoneBytes, row.DoneItems
+		j.doneBytes, j.doneItems = row.DoneBytes-row.PartialBytes, row.DoneItems
 		j.totalBytes, j.totalItems = row.TotalBytes, row.TotalItems
 	}
 	j.work = w
@@ -78,15 +78,25 @@ func (j *job) onWork(ctx *runtime.Context, w *messages.JobWork) {
 	j.logProgress(ctx, firstOf(blockers, 16), done)
 }
 
+// partialBytes returns how much of the remaining work the unfinished copies have done.
+func (j *job) partialBytes() (bytes uint64) {
+	for _, s := range j.work.Steps {
+		if c := j.copies[replication.Copy{Volume: s.Volume.Id, Node: s.Node}]; c != nil && !c.ended {
+			bytes += s.CopiedBytes
+		}
+	}
+	return min(bytes, j.work.RemainingBytes)
+}
+
 // logProgress writes the job's progress into its row, at most once per reportJobEvery, and ends the job if it is done.
 func (j *job) logProgress(ctx *runtime.Context, blockers []string, done bool) {
-	row, now := j.work.Job, ctx.Now()
+	row, now, partial := j.work.Job, ctx.Now(), j.partialBytes()
 	update := &messages.UpdateJob{
 		Id: row.Id, OwnerGeneration: j.cfg.Generation, OwnerTerm: j.cfg.Term,
-		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16),
-		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes, TotalItems: j.totalItems, DoneItems: j.doneItems,
+		Blockers: blockers, Quarantined: firstOf(j.work.Quarantined, 16), PartialBytes: partial,
+		TotalBytes: j.totalBytes, DoneBytes: j.doneBytes + partial, TotalItems: j.totalItems, DoneItems: j.doneItems,
 	}
-	same := row.TotalBytes == j.totalBytes && row.DoneBytes == j.doneBytes && row.TotalItems == j.totalItems &&
+	same := row.TotalBytes == j.totalBytes && row.DoneBytes == update.DoneBytes && row.TotalItems == j.totalItems &&
 		row.DoneItems == j.doneItems && slices.Equal(row.Blockers, blockers) &&
 		len(row.Quarantined) == len(update.Quarantined) && row.OwnerTerm == j.cfg.Term
 	if now.Sub(j.ending) < decisionTimeout.Get(ctx) || !done && (same || now.Sub(j.reported) < reportJobEvery) {

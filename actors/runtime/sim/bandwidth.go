@@ -12,33 +12,43 @@ import (
 )
 
 // nic is a node's link to the switch. Each direction is one queue, which all connections share.
-type nic struct {
-	rate    int64         // bytes per second; 0: unlimited
-	out, in time.Duration // when the queue will be empty
-	sent    int64
+type nic struct{ in, out direction }
+
+type direction struct {
+	rate  int64         // bytes per second; 0: unlimited
+	empty time.Duration // when the queue will be empty
+	bytes int64
 }
 
 // SetBandwidth limits the node's link to bytesPerSecond in each direction; 0 removes the limit. Bulk messages over a
 // limited link use the protocol of package bulk. Over other links they arrive whole, after the latency.
-func (n *Node) SetBandwidth(bytesPerSecond int64) { n.nic.rate = bytesPerSecond }
+func (n *Node) SetBandwidth(bytesPerSecond int64) { n.SetBandwidths(bytesPerSecond, bytesPerSecond) }
+
+// SetBandwidths is SetBandwidth with a limit for each direction.
+func (n *Node) SetBandwidths(in, out int64) { n.nic.in.rate, n.nic.out.rate = in, out }
 
 // SentBytes returns how many bytes the node has sent.
-func (n *Node) SentBytes() int64 { return n.nic.sent }
+func (n *Node) SentBytes() int64 { return n.nic.out.bytes }
 
-func (c *nic) timeFor(bytes int) time.Duration {
-	if c.rate == 0 {
-		return 0
+// Traffic implements runtime.Runtime.
+func (p *process) Traffic() (in, out uint64) {
+	return uint64(p.node.nic.in.bytes), uint64(p.node.nic.out.bytes)
+}
+
+func (c *nic) limited() bool { return c.in.rate+c.out.rate > 0 }
+
+// enqueue returns when the bytes will have passed.
+func (d *direction) enqueue(now time.Duration, bytes int) time.Duration {
+	d.bytes, d.empty = d.bytes+int64(bytes), max(now, d.empty)
+	if d.rate > 0 {
+		d.empty += time.Duration(int64(bytes) * int64(time.Second) / d.rate)
 	}
-	return time.Duration(int64(bytes) * int64(time.Second) / c.rate)
+	return d.empty
 }
 
 // occupy queues bytes at the links of two nodes, and returns how long they take to pass both.
 func (w *World) occupy(from, to *Node, bytes int) time.Duration {
-	out, in := &from.nic, &to.nic
-	out.sent += int64(bytes)
-	out.out = max(w.now, out.out) + out.timeFor(bytes)
-	in.in = max(w.now, in.in) + in.timeFor(bytes)
-	return max(out.out, in.in) - w.now
+	return max(from.nic.out.enqueue(w.now, bytes), to.nic.in.enqueue(w.now, bytes)) - w.now
 }
 
 // connection has the bulk lanes from one process to another. It ends when its link breaks.
@@ -57,7 +67,7 @@ func (p *process) connect(there *Node) *connection {
 		return nil
 	}
 	l := p.world.link(p.node.id, there.id)
-	if l.bulk == nil && !l.cut && p.node.nic.rate+there.nic.rate > 0 {
+	if l.bulk == nil && !l.cut && (p.node.nic.limited() || there.nic.limited()) {
 		l.bulk = &connection{link: l, from: p, to: there.proc, sender: bulk.NewSender(p.world.options.FrameBytes)}
 	}
 	return l.bulk

@@ -44,7 +44,7 @@ func (k *Keeper) act(ctx *runtime.Context, a *rules.Action) {
 		}
 		delete(k.steps, a.Volume)
 	}
-	if a.Planned && k.postpone(a) {
+	if a.Planned && !a.Urgent && k.postpone(a) {
 		return
 	}
 	s := &step{action: *a, since: ctx.Now()}
