@@ -17,8 +17,8 @@ func TestStory_LargeWritesCrossTheNetworkOnceForEachFollower(t *testing.T) {
 	for _, nodes := range []int{3, 6} {
 		c := newSaturated(t, Params{Seed: 4600, Nodes: nodes, Still: true, Alike: true}, 64<<20)
 		received := make(map[model.NodeID]int)
-		c.story.world.Tap(func(_, to model.NodeID, _ string, bytes int) {
-			if bytes >= size {
+		c.story.world.Tap(func(_, to model.NodeID, message string, bytes int) {
+			if bytes >= size && message != "tiercel.v1.Padding" { // links as slow as these are tested
 				received[to] += bytes / size
 			}
 		})

@@ -55,13 +55,13 @@ func TestStory_AFrozenFollowerIsFoundQuicklyOnAFullLink(t *testing.T) {
 func TestStory_AnAbandonedWriteStopsItsTransfer(t *testing.T) {
 	c := newSaturated(t, Params{Seed: 4111, Nodes: 3, Still: true}, 64<<20)
 	ssd := slices.IndexFunc(c.story.hosts, func(h *host) bool { return diskTypes[h.number%3] == "nvme" })
-	before := c.sent()
+	before, linkTests := c.sent(), c.count("Padding")
 	c.write(ssd, model.Tier(3), 4<<20) // goes to the HDD
 	c.story.world.Run(time.Second)
 	require.Greater(t, c.sent()-before, int64(linkRate/2))
 	c.clients[ssd].send(gatewayPath, &messages.Abandon{Request: c.next})
 	c.story.world.Run(10 * time.Second)
-	assert.Less(t, c.sent()-before, int64(2*linkRate))
+	assert.Less(t, c.sent()-before, int64(2*linkRate+*linkTests))
 	assert.Empty(t, c.value(c.files[0]))
 }
 
