@@ -77,7 +77,7 @@ func TestStory_WritesAvoidASlowLinkUntilItRecovers(t *testing.T) {
 				require.NotContains(t, holders, slow)
 				require.Less(t, took, time.Second)
 			}
-			assert.Regexp(t, "the network link of [^:]*"+string(slow.name)+`\) is slow`, fmt.Sprint(c.status().Warnings))
+			assert.Regexp(t, "link of [^:]*"+string(slow.name)+`\) is slow`, fmt.Sprint(c.status().Warnings))
 			assert.Equal(t, "slow_link", c.refusalOf(slow))
 			assert.NotEqual(t, slow.name, s.master().name)
 
@@ -118,7 +118,9 @@ func TestStory_SmallVolumesAreRepairedBeforeTheyAreMerged(t *testing.T) {
 	for n, begun := 0, false; ; n++ {
 		require.Less(t, n, 300, "the repair does not end")
 		s.world.Run(time.Second)
-		jobs := slices.DeleteFunc(c.status().Jobs, func(j *messages.JobRow) bool { return !compaction.RestoresCopies(j) })
+		jobs := slices.DeleteFunc(c.status().Jobs, func(j *messages.JobRow) bool {
+			return !compaction.RestoresCopies(j)
+		})
 		if begun && len(jobs) == 0 {
 			break
 		}

@@ -44,7 +44,8 @@ func TestSlowLinks_JudgeByComparison(t *testing.T) {
 			s.Adopt(adopted[tc.name], now)
 			for _, c := range tc.conditions {
 				workers := []Endpoint{
-					{Node: "a", Host: "a"}, {Node: "b", Host: "b"}, {Node: "c", Host: "c", In: c.traffic * mbit, Out: 1},
+					{Node: "a", Host: "a"}, {Node: "b", Host: "b"},
+					{Node: "c", Host: "c", In: c.traffic * mbit, Out: 1},
 				}
 				for range c.seconds {
 					now = now.Add(time.Second)
