@@ -105,13 +105,13 @@ func TestPairs_AFullLinkIsTheBottleneckOfAHealthyCluster(t *testing.T) {
 	master := p.story.master()
 	narrow := p.story.other(master)
 	narrow.node.SetBandwidth(3 << 20) // too fast to count as a slow link
-	content := make([]byte, 1536<<10)
-	for i := range 32 {
+	content := make([]byte, 512<<10)
+	for i := range 96 {
 		if p.host = p.story.hosts[i%3]; p.host == narrow {
 			p.host = master
 		}
 		p.send(gatewayPath, &messages.Put{Header: p.header(), Body: content, File: &messages.FileAttributes{
-			Tenant: clientTenant, Path: fmt.Sprint("/models/", i), SizeBytes: 1536 << 10, Crc32C: crcOf(content),
+			Tenant: clientTenant, Path: fmt.Sprint("/models/", i), SizeBytes: 512 << 10, Crc32C: crcOf(content),
 		}})
 	}
 	p.host = master
