@@ -211,7 +211,7 @@ var frames = map[string]func(*frame){
 	}),
 	"update_job": frameFor(func(f *frame, m *messages.UpdateJob) {
 		f.may("b/"+hex16(m.Id), "owner_generation owner_term changed_unix_ms blockers quarantined",
-			"total_bytes done_bytes total_items done_items")
+			"total_bytes done_bytes partial_bytes total_items done_items")
 	}),
 	"change_job_state": frameFor(func(f *frame, m *messages.ChangeJobState) { f.changeJob(m.Id, m.To) }),
 

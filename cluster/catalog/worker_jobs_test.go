@@ -30,6 +30,7 @@ func changeJob(id uint64, to messages.JobState) *messages.Command {
 func updateJob(id, term, done uint64) *messages.Command {
 	return &messages.Command{Kind: &messages.Command_UpdateJob{UpdateJob: &messages.UpdateJob{
 		Id: id, OwnerGeneration: 1, OwnerTerm: term, TotalBytes: 100, DoneBytes: done, Blockers: []string{"something"},
+		PartialBytes: done / 2,
 	}}}
 }
 
