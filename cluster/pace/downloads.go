@@ -10,6 +10,8 @@ const (
 	SampleEvery = 200 * time.Millisecond
 	// minDownloads is how many downloads it takes to crowd out a node's other connections.
 	minDownloads = 6
+	// ampleShare is the rate of one connection, in bytes per second, above which TCP's own sharing starves nobody.
+	ampleShare = 4 << 20
 	// The link is full if the downloads have this many bytes in its queue, and need this long to send them.
 	fullBytes = 48 << 10
 	fullDelay = 2 * time.Millisecond
@@ -49,7 +51,7 @@ func (d Downloads) Next(e Egress) Downloads {
 	switch {
 	case d.suspended > 0:
 		return Downloads{suspended: d.suspended - 1}
-	case e.Downloads < minDownloads || d.calm >= memorySamples:
+	case e.Downloads < minDownloads || total > ampleShare*float64(e.Downloads) || d.calm >= memorySamples:
 		return Downloads{}
 	case d.Limit == 0 && (!full || !d.wasFull): // only a link that was full throughout shows its capacity
 		return Downloads{wasFull: full}

@@ -52,13 +52,18 @@ func TestDownloads_FillALinkWithoutCrowdingOutOtherNodes(t *testing.T) {
 		"too few to be paced":    {link{fast: 4}, 1, 0, 1},
 		"with a permanent queue": {link{fast: 64, foreignQueue: true}, 0.9, 0, 1},
 	} {
-		for _, c.capacity = range []float64{5e6, 3e9} {
+		for _, c.capacity = range []float64{5e6, 125e6} {
 			downloads, peer, overloaded := c.run()
 			assert.GreaterOrEqual(t, downloads, c.leastDownloads, name)
 			assert.GreaterOrEqual(t, peer, c.leastPeer, name)
 			assert.LessOrEqual(t, overloaded, c.mostOverloaded, name)
 		}
 	}
+}
+
+func TestDownloads_HaveNoLimitWhileEachConnectionGetsAnAmpleShare(t *testing.T) {
+	full := Egress{Downloads: 16, QueuedBytes: 1 << 20, DownloadRate: 125e6}
+	assert.Zero(t, Downloads{}.Next(full).Next(full).Limit)
 }
 
 func TestDownloads_HaveNoLimitWithoutAQueueOnThisHost(t *testing.T) {
