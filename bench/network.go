@@ -36,6 +36,8 @@ var networkRows = []networkRow{
 	{key: "read8", nodes: 4, run: readers(8)},
 	{key: "read64", nodes: 4, run: readers(64)},
 	{key: "overload", nodes: 3, run: (*networkRun).overload},
+	{key: "sustain2", nodes: 3, run: sustained(2)},
+	{key: "sustain10", nodes: 3, run: sustained(10)},
 	{key: "bytes", nodes: 6, run: (*networkRun).bytesPerByte},
 	{key: "hot", nodes: 6, run: (*networkRun).hotModel},
 	{key: "delay", nodes: 3, path: procs.Path{RoundTrip: 20 * time.Millisecond}, run: writers(1, 70)},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -53,13 +54,19 @@ func readers(clients int) func(*networkRun) (finding, error) {
 	}
 }
 
+// findPeak measures the peak goodput, unless an earlier row has.
+func (r *networkRun) findPeak() (err error) {
+	if r.peak == 0 {
+		_, err = writers(8, 0)(r)
+	}
+	return err
+}
+
 // overload starts uploads at ten times the rate that the links allow, without waiting for earlier ones.
 func (r *networkRun) overload() (finding, error) {
 	const uploads, factor = 128, 10
-	if r.peak == 0 {
-		if _, err := writers(8, 0)(r); err != nil {
-			return finding{}, err
-		}
+	if err := r.findPeak(); err != nil {
+		return finding{}, err
 	}
 	allowed := r.writeRate(uploads)
 	size := r.fileSize(2*allowed, uploads, 2<<20)
@@ -69,6 +76,31 @@ func (r *networkRun) overload() (finding, error) {
 		r.upload(i, size)
 	})
 	return t.shareOf(r.peak, "peak", 90, uploads, size), err
+}
+
+// sustained starts uploads at factor times the rate that the links allow. Each client gives up after three times
+// --duration, and the load lasts three times as long as that. Uploads that are unfinished by then count for nothing.
+func sustained(factor float64) func(*networkRun) (finding, error) {
+	return func(r *networkRun) (finding, error) {
+		if err := r.findPeak(); err != nil {
+			return finding{}, err
+		}
+		patience, allowed := 3*r.duration, r.writeRate(len(r.cluster.Nodes))
+		size := r.fileSize(allowed, 8, minLargeFile)
+		gap := time.Duration(float64(size) / (factor * allowed) * float64(time.Second))
+		uploads := int(3 * patience / gap)
+		load, stop := context.WithTimeout(r.ctx, 3*patience)
+		defer stop()
+		t, err := r.measure(uploads, func(i int) {
+			time.Sleep(time.Duration(i) * gap)
+			ctx, cancel := context.WithTimeout(load, patience)
+			defer cancel()
+			if receipt, err := r.put(ctx, i, size); ctx.Err() == nil {
+				r.record(receipt, err)
+			}
+		})
+		return t.shareOf(r.peak, "peak", 90, uploads, size), err
+	}
 }
 
 // bytesPerByte writes through each node in turn, so that the switch has no reason to drop packets.

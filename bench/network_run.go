@@ -49,10 +49,14 @@ func (r *networkRun) fileSize(rate float64, files int, atLeast int64) int64 {
 
 func (r *networkRun) node(i int) *procs.Node { return r.cluster.Nodes[i%len(r.cluster.Nodes)] }
 
-func (r *networkRun) upload(node int, size int64) procs.Receipt {
+func (r *networkRun) put(ctx context.Context, node int, size int64) (procs.Receipt, error) {
 	number := r.files.Add(1)
-	receipt, err := r.node(node).Upload(r.ctx, fmt.Sprintf("/models/bench/%d", number), size,
+	return r.node(node).Upload(ctx, fmt.Sprintf("/models/bench/%d", number), size,
 		func() io.Reader { return loadgen.Content(number, size) })
+}
+
+func (r *networkRun) upload(node int, size int64) procs.Receipt {
+	receipt, err := r.put(r.ctx, node, size)
 	r.record(receipt, err)
 	return receipt
 }

@@ -55,6 +55,17 @@ func (w *world) readsBodies() <-chan struct{} {
 	return begun
 }
 
+func TestAdmission_AFullUploadQueueRejectsBeforeTheBody(t *testing.T) {
+	w := overTCP(t, Config{Tokens: fixtures.Tokens, ExpectPut: func(owner string, _ int64) error {
+		assert.Equal(t, "acme", owner)
+		return model.Errorf(model.CodeOverloaded, "admit upload", "full")
+	}})
+	r, _ := w.exchange("PUT "+request.FilesPrefix+"a HTTP/1.1\r\nHost: t\r\nAuthorization: Bearer acme-rw\r\n"+
+		"Expect: 100-continue\r\nContent-Length: 9000000\r\n\r\n", true)
+	wantError(t, r, 429, "overloaded")
+	assert.NotEmpty(t, r.header.Get("Retry-After"))
+}
+
 func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {
 	w := overTCP(t, Config{Tokens: fixtures.Tokens, MaxRequests: 8, MaxConnectionsPerIP: 2})
 	begun := w.readsBodies()

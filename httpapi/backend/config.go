@@ -88,6 +88,8 @@ type Config struct {
 	RateGrace         time.Duration
 	// Crowded reports whether requests wait for memory that others hold; nil: never.
 	Crowded func() bool
+	// ExpectPut returns overloaded if the node has no room for an owner's body of size bytes to wait. It may be nil.
+	ExpectPut func(owner string, size int64) error
 	// RequestTimeout is how long the gateway may take: in all for small
 	// requests, and beyond the time its body may take for a PUT. The content of a
 	// streamed response has no deadline. Default 60 s.

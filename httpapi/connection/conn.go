@@ -12,6 +12,7 @@ import (
 
 	"tiercel/httpapi/admission"
 	"tiercel/httpapi/meters"
+	"tiercel/internal/credit"
 )
 
 // Conn is the connection of one client. It adds time limits to those of fasthttp, which
@@ -48,7 +49,7 @@ type Conn struct {
 	once        sync.Once
 	closeErr    error
 
-	uploading atomic.Bool // the handler has read a body from the socket, and has not returned
+	uploading atomic.Bool // the handler needs a body from the socket, and has not returned
 	hungUpAt  time.Time   // when cancelAbandoned first saw the connection closed
 
 	downloading atomic.Bool // the current response has reached downloadBytes
@@ -81,8 +82,11 @@ func (slowError) Error() string   { return "the client is slower than the minimu
 func (slowError) Timeout() bool   { return true }
 func (slowError) Temporary() bool { return false }
 
-// BeginBody takes the read deadline over for the body of a request.
-func (c *Conn) BeginBody() { c.pacing, c.in, c.Taken = true, transfer{}, 0 }
+// BeginBody takes the read deadline over for the body of a request, which has size bytes (-1 if unknown).
+func (c *Conn) BeginBody(size int64) {
+	c.pacing, c.in, c.Taken = true, transfer{}, 0
+	c.uploading.Store(size > credit.SmallBytes) // it may wait before its first read
+}
 
 // Limits of what a body may cost on the wire: chunks of one byte take six.
 const (

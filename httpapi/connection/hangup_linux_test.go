@@ -27,7 +27,7 @@ func TestListener_CancelsAnUploadWhoseClientHasLeft(t *testing.T) {
 		t.Cleanup(func() { _, _ = client.Close(), accepted.Close() })
 		_, err = client.Write([]byte("body"))
 		require.NoError(t, err)
-		Of(accepted).BeginBody()
+		Of(accepted).BeginBody(-1)
 		_, err = accepted.Read(make([]byte, 1))
 		require.NoError(t, err)
 		return client, Of(accepted)

@@ -42,7 +42,7 @@ func NewBody(from io.Reader, size int64, on *connection.Conn, digests []parse.Di
 		b.whole, b.err = true, parse.VerifyDigests(b.Digests)
 	}
 	if b.conn != nil {
-		b.conn.BeginBody()
+		b.conn.BeginBody(size)
 	}
 	return b
 }

@@ -85,6 +85,9 @@ func (s *Env) Expect(ctx *fasthttp.RequestCtx, rt *Route) (status int) {
 	if err == nil && rt.Expect != nil {
 		err = rt.Expect(c)
 	}
+	if err == nil && ctx.IsPut() && s.Config.ExpectPut != nil {
+		err = s.Config.ExpectPut(c.owner, int64(ctx.Request.Header.ContentLength()))
+	}
 	if err == nil {
 		c.withdrawn = true
 		return fasthttp.StatusContinue

@@ -11,6 +11,7 @@ import (
 
 	"tiercel/actors/runtime/live"
 	"tiercel/cluster/model"
+	"tiercel/internal/edge/backlog"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
 	"tiercel/store/vfs"
@@ -53,11 +54,14 @@ type Config struct {
 type Client struct {
 	cfg      Config
 	credit   *bodyCredit
+	backlog  *backlog.Backlog
 	holders  holders
 	fetcher  *fetch.Fetcher
 	licensed licensed
 	local    localReads
 	pins     atomic.Uint64 // id of the newest
+
+	singleNode atomic.Bool // parts do not cross the network, as of the last upload
 }
 
 // New makes a client.
@@ -65,7 +69,7 @@ func New(cfg Config) *Client {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit)}
+	c := &Client{cfg: cfg, credit: newCredit(cfg.BodyCredit), backlog: backlog.New(cfg.Ready)}
 	c.fetcher = fetch.New(cfg.Reads, c.readFrom)
 	return c
 }

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	"tiercel/internal/credit"
+	"tiercel/internal/edge/backlog"
 	"tiercel/messages"
 )
 
@@ -25,6 +27,15 @@ const parallelDigestBytes = 2 << 20
 // another checksum than announced.
 func (c *Client) Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error) {
 	return c.put(ctx, req, 0, credit.For(req.Size))
+}
+
+// ExpectPut returns overloaded if the node has no room for a body of size bytes to wait. owner is the tenant, or
+// PutRequest.MemoryOwner.
+func (c *Client) ExpectPut(owner string, size int64) error {
+	if size <= placement.LargeWriteBytes {
+		return nil
+	}
+	return c.backlog.Expect(owner)
 }
 
 // put stores a body, with memory from a part of the credit.
@@ -79,9 +90,11 @@ type putting struct {
 	crc    uint32
 	size   int64
 
+	turns   *backlog.Upload // nil for a small body
+	granted int             // the class of the part that turns has granted
+
 	upload      uint64
 	uploads     bool // an upload was opened
-	singleNode  bool // its parts do not cross the network
 	parts       uint64
 	flight      []*part // oldest first
 	flightBytes int
@@ -94,6 +107,11 @@ func (p *putting) owner() string { return cmp.Or(p.req.MemoryOwner, p.req.Tenant
 
 // read reads the body and sends all parts but the last, which stays in p.buf.
 func (p *putting) read(ctx context.Context) (err error) {
+	if p.req.Size > placement.LargeWriteBytes {
+		if err := p.awaitTurn(ctx); err != nil {
+			return err
+		}
+	}
 	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= parallelDigestBytes {
 		// Read nothing of a large body before a master has accepted the upload.
 		if err := p.open(ctx); err != nil {
@@ -109,7 +127,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 		return err
 	}
 	for {
-		if len(p.buf.data) == cap(p.buf.data) {
+		if len(p.buf.data) == p.partBytes() {
 			if p.req.Size >= 0 && p.size == p.req.Size {
 				return p.expectEnd()
 			}
@@ -121,7 +139,7 @@ func (p *putting) read(ctx context.Context) (err error) {
 			return err
 		}
 		at := len(p.buf.data)
-		n, err := p.req.Body.Read(p.buf.data[at:cap(p.buf.data)])
+		n, err := p.req.Body.Read(p.buf.data[at:p.partBytes()])
 		p.buf.data = p.buf.data[:at+n]
 		p.crc = crc32.Update(p.crc, castagnoli, p.buf.data[at:])
 		p.size += int64(n)
@@ -198,6 +216,9 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 			p.req.Digest.Write(p.buf.data)
 		}
 		p.describe()
+		if p.turns != nil {
+			defer p.turns.Send(p.size)()
+		}
 		reply, err = ask[*messages.PutReply](ctx, p.client, &messages.Put{
 			Header: &messages.Header{}, File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey,
 		})
@@ -252,6 +273,9 @@ func (c *Client) complete(ctx context.Context, tenant, path string, reply *messa
 
 // close returns the buffer of a put that ended early, and drops its upload.
 func (p *putting) close() {
+	if p.turns != nil {
+		p.turns.Close(p.finished)
+	}
 	if p.buf != nil {
 		p.client.credit.release(p.buf)
 		p.buf = nil

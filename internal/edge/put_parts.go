@@ -26,15 +26,41 @@ func (p *putting) partClass(offset int64) int {
 	switch {
 	case size < 0:
 		return len(classes) - 1
-	case size <= model.MaxExtentBytes || p.singleNode:
+	case size <= model.MaxExtentBytes || p.client.singleNode.Load():
 		return classFor(size - offset)
 	}
 	return min(max(leastPartClass, classFor(min(offset, size/4))), classFor(size-offset))
 }
 
+// awaitTurn waits until the node's backlog has room for the next part.
+func (p *putting) awaitTurn(ctx context.Context) error {
+	if p.turns == nil {
+		p.turns = p.client.backlog.Open(p.owner(), p.req.Size)
+	}
+	bytes, err := p.turns.Await(ctx, int64(classes[p.partClass(p.size)]))
+	p.granted = classFor(bytes)
+	return err
+}
+
+// partBytes returns how many bytes the buffer may take.
+func (p *putting) partBytes() int {
+	if p.turns == nil {
+		return cap(p.buf.data)
+	}
+	return classes[min(p.buf.class, p.granted)]
+}
+
 // makeRoom replaces a full buffer by a larger one, or else sends it as a part.
 func (p *putting) makeRoom(ctx context.Context) error {
-	class := p.partClass(p.size - int64(len(p.buf.data)))
+	if p.turns == nil && p.req.Size < 0 && p.buf.class == headClass {
+		if err := p.awaitTurn(ctx); err != nil {
+			return err
+		}
+	}
+	class := p.granted
+	if p.turns == nil {
+		class = p.partClass(0)
+	}
 	if p.buf.class < min(class, leastPartClass) {
 		return p.admit(ctx, min(class, leastPartClass))
 	}
@@ -85,7 +111,8 @@ func (p *putting) open(ctx context.Context) error {
 	r, err := consult[*messages.OpenUploadReply](ctx, p.client, "open upload",
 		&messages.OpenUpload{Header: &messages.Header{}, File: p.file})
 	if err == nil {
-		p.upload, p.uploads, p.singleNode, p.activeAt = r.Upload, true, r.SingleNode, p.client.cfg.Now()
+		p.upload, p.uploads, p.activeAt = r.Upload, true, p.client.cfg.Now()
+		p.client.singleNode.Store(r.SingleNode)
 	}
 	return err
 }
@@ -107,14 +134,17 @@ func (p *putting) flush(ctx context.Context) error {
 	if err := p.await(maxFlightBytes - len(p.buf.data)); err != nil {
 		return err
 	}
-	defer func() { p.activeAt = p.client.cfg.Now() }()
-	if next := p.client.credit.spare(p.owner(), p.partClass(p.size)); next != nil {
+	if next := p.client.credit.spare(p.owner(), min(p.partClass(p.size), p.granted+1)); next != nil {
 		p.sendPart(ctx, p.client.credit.finish)
 		p.buf = next
-		return nil
+	} else {
+		<-p.sendPart(ctx, p.client.credit.reuse).done
+		if err := p.await(0); err != nil {
+			return err
+		}
 	}
-	<-p.sendPart(ctx, p.client.credit.reuse).done
-	return p.await(0)
+	p.activeAt = p.client.cfg.Now()
+	return p.awaitTurn(ctx)
 }
 
 // sendPart sends the buffer as the next part, and passes it to then when the part has its outcome.
@@ -124,6 +154,7 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
 	p.flight, p.flightBytes, p.hashed = append(p.flight, sent), p.flightBytes+sent.bytes, sent.hashed
 	p.parts++
+	stored := p.turns.Send(int64(sent.bytes))
 	go func() {
 		if hashedBefore != nil {
 			<-hashedBefore
@@ -135,6 +166,7 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 	}()
 	go func() {
 		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
+		stored()
 		<-sent.hashed
 		then(buf, err == nil && !r.BodyHeld)
 		sent.err = err

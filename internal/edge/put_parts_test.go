@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -73,16 +74,43 @@ func TestPut_UploadsWaitForMemoryAndKeepTheirPartsLarge(t *testing.T) {
 	g, c := newBusyGateway(0)
 	var writers sync.WaitGroup
 	body := make([]byte, 9<<20)
+	taken := fill(c, credit.Shared, len(classes)-1)
+	c.credit.crowdedAfter = 0
 	for range 60 {
 		writers.Go(func() { assert.NoError(t, upload(t, c, body)) })
 	}
-	require.Eventually(t, func() bool { return g.opens.Load() == 60 && !c.credit.Has("", 1) },
-		time.Minute, time.Millisecond)
+	require.Eventually(t, c.Crowded, time.Minute, time.Millisecond)
+	c.credit.release(taken[0])
 	close(g.proceed)
 	writers.Wait()
+	for _, b := range taken[1:] {
+		c.credit.release(b)
+	}
 	assert.Equal(t, 1<<20, g.parts()[0])
 	held, _ := c.BodyMemory()
 	assert.Zero(t, held)
+}
+
+func TestPut_OnlyLargeBodiesWaitForTheBacklog(t *testing.T) {
+	for size, unread := range map[int64]int{9 * mib: 9 * mib, -1: 9*mib - credit.SmallBytes} {
+		synctest.Test(t, func(t *testing.T) {
+			g, c := newBusyGateway(256 * mib)
+			content := make([]byte, 9*mib)
+			var writers sync.WaitGroup
+			writers.Go(func() { assert.NoError(t, upload(t, c, content)) })
+			synctest.Wait()
+			body := bytes.NewReader(content)
+			writers.Go(func() {
+				_, err := c.Put(t.Context(), &model.PutRequest{Path: "/b", Size: size, Body: body})
+				assert.NoError(t, err)
+			})
+			synctest.Wait()
+			assert.Equal(t, unread, body.Len())
+			assert.NoError(t, upload(t, c, content[:256<<10]))
+			close(g.proceed)
+			writers.Wait()
+		})
+	}
 }
 
 func TestEnlarge_WaitingBodiesCannotHoldAllMemory(t *testing.T) {

@@ -200,7 +200,7 @@ func (s *serving) open(ctx context.Context) error {
 		Logger: s.log, BatchMemory: s.memory.batches, StallTimeout: s.cfg.StallTimeout, Crowded: s.client.Crowded,
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
-		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes,
+		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
 	}), s.client)
 	_, err = actors.Start(s.node, s.data, s.options())
 	return err

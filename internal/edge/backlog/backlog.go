@@ -1,0 +1,222 @@
+package backlog
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"tiercel/cluster/model"
+)
+
+// Backlog holds the queues of a node. It is safe for concurrent use.
+type Backlog struct {
+	ready func() (bool, string)
+
+	mu     sync.Mutex
+	queues map[string]*queue // by owner; each has an upload
+}
+
+// New returns an empty backlog. If ready keeps reporting false, uploads stop waiting, so they get the node's error.
+func New(ready func() (ok bool, reason string)) *Backlog {
+	return &Backlog{ready: ready, queues: make(map[string]*queue)}
+}
+
+// Upload is one body. Its reader calls Await and Send for each part, and then Close.
+type Upload struct {
+	backlog    *Backlog
+	owner      string
+	queue      *queue
+	size, sent int64     // size is -1 if unknown
+	admittedAt time.Time // zero before the first part
+
+	since   time.Time  // of the current wait or read
+	part    int64      // bytes that it waits for, or was granted
+	outcome chan error // of the current wait
+
+	reading    int64       // its share of queue.reading
+	lease      *time.Timer // ends reading
+	leaseBytes int64       // that its client can send within readLease
+}
+
+// left returns the bytes that are still to be sent. A body of unknown length is assumed to be half done.
+func (u *Upload) left() int64 {
+	if u.size < 0 {
+		return max(u.sent, firstLeaseBytes)
+	}
+	return u.size - u.sent
+}
+
+func errFull() error {
+	return model.Errorf(model.CodeOverloaded, "admit upload", "too many uploads wait on this node; try again")
+}
+
+// full reports whether the node has no room for another waiting upload, and q has used its share.
+func (b *Backlog) full(q *queue) bool {
+	if len(q.fresh) < max(1, maxWaiting/len(b.queues)) {
+		return false
+	}
+	waiting := 0
+	for _, other := range b.queues {
+		waiting += len(other.fresh)
+	}
+	return waiting >= maxWaiting
+}
+
+// Expect returns overloaded if the owner's queue is full. It is for a client that has not sent its body yet.
+func (b *Backlog) Expect(owner string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if q := b.queues[owner]; q != nil && b.full(q) {
+		q.arrive(time.Now())
+		return errFull()
+	}
+	return nil
+}
+
+// Open adds an upload of size bytes (-1 if unknown). A full queue rejects its oldest upload, whose client has most
+// likely left. The new client might send its whole body before it reads a rejection.
+func (b *Backlog) Open(owner string, size int64) *Upload {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q := b.queues[owner]
+	if q == nil {
+		q = new(queue)
+		b.queues[owner] = q
+	}
+	for b.full(q) {
+		q.fresh[0].endWait(errFull())
+	}
+	q.uploads++
+	q.arrive(time.Now())
+	return &Upload{
+		backlog: b, owner: owner, queue: q, size: size, outcome: make(chan error, 1), leaseBytes: firstLeaseBytes,
+	}
+}
+
+// Await waits until the upload may read a part, and returns its size, at most bytes. It returns overloaded if ctx ends,
+// or if the upload is rejected before its first part.
+func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
+	u.change(func(now time.Time) {
+		u.since, u.part = now, bytes
+		*u.line() = append(*u.line(), u)
+	})
+	for wasReady := true; ; {
+		select {
+		case err := <-u.outcome:
+			return u.part, err
+		case <-ctx.Done():
+		case <-time.After(recheckEvery):
+		}
+		ready, _ := u.backlog.ready()
+		u.change(func(now time.Time) {
+			switch {
+			case len(u.outcome) > 0:
+			case ctx.Err() != nil:
+				u.endWait(model.Errorf(model.CodeOverloaded, "admit upload",
+					"the request ended while it waited for other uploads: %w", ctx.Err()))
+			case !ready && !wasReady, !u.admittedAt.IsZero() && now.Sub(u.since) >= overdueAfter:
+				u.grant(now, leastPartBytes)
+			}
+		})
+		wasReady = ready
+	}
+}
+
+// Send records that a part was read and is being stored. Any goroutine calls done when the part has its outcome.
+func (u *Upload) Send(bytes int64) (done func()) {
+	u.backlog.mu.Lock() // without change: the upload competes for the room that this frees
+	defer u.backlog.mu.Unlock()
+	u.endReading()
+	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(time.Since(u.since)+1))
+	u.sent += bytes
+	u.queue.storing += bytes
+	return func() {
+		u.change(func(now time.Time) {
+			u.queue.storing -= bytes
+			u.queue.drain(now, bytes)
+		})
+	}
+}
+
+// Close removes the upload. completed says whether the file was stored.
+func (u *Upload) Close(completed bool) {
+	u.change(func(time.Time) {
+		q := u.queue
+		u.endReading()
+		q.uploads--
+		if completed {
+			q.vacancies = min(q.vacancies+1, q.uploads)
+		}
+		if q.uploads == 0 {
+			delete(u.backlog.queues, u.owner)
+		}
+	})
+}
+
+// change calls f under the lock, and then grants parts until the window is full. The node's only upload has no window.
+func (u *Upload) change(f func(now time.Time)) {
+	b, q := u.backlog, u.queue
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	f(now)
+	for q.waiting() > 0 {
+		window := baseBytes/int64(len(b.queues)) + q.drain(now, 0)
+		room := window - q.reading - q.storing
+		switch {
+		case q.uploads == 1 && len(b.queues) == 1:
+			room = model.MaxExtentBytes
+		case room <= 0:
+			return
+		}
+		q.next(now, window).grant(now, max(leastPartBytes, window/partsInWindow, room/int64(q.uploads)))
+	}
+}
+
+// line returns the list in which the upload waits.
+func (u *Upload) line() *[]*Upload {
+	if u.admittedAt.IsZero() {
+		return &u.queue.fresh
+	}
+	return &u.queue.started
+}
+
+func (u *Upload) endWait(err error) {
+	at := slices.Index(*u.line(), u)
+	*u.line() = slices.Delete(*u.line(), at, at+1)
+	u.outcome <- err
+}
+
+// grant lets the upload read its part, halved until it has at most mostBytes.
+func (u *Upload) grant(now time.Time, mostBytes int64) {
+	for u.part > mostBytes {
+		u.part /= 2
+	}
+	u.endWait(nil)
+	q, sent := u.queue, u.sent
+	u.since, u.reading = now, max(u.part, min(u.left(), u.leaseBytes))
+	if u.admittedAt.IsZero() {
+		u.admittedAt, q.admittedAt = now, now
+	}
+	q.reading += u.reading
+	u.lease = time.AfterFunc(readLease, func() {
+		u.change(func(now time.Time) {
+			if u.sent != sent {
+				return
+			}
+			if sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients
+				q.drain(now, 2*u.reading)
+			}
+			u.endReading()
+		})
+	})
+}
+
+func (u *Upload) endReading() {
+	if u.reading > 0 {
+		u.lease.Stop()
+		u.queue.reading -= u.reading
+		u.reading = 0
+	}
+}
