@@ -90,6 +90,8 @@ type Config struct {
 	Crowded func() bool
 	// ExpectPut returns overloaded if the node has no room for an owner's body of size bytes to wait. It may be nil.
 	ExpectPut func(owner string, size int64) error
+	// Overloaded reports whether an owner's large uploads arrive faster than they complete; nil: never.
+	Overloaded func(owner string) bool
 	// RequestTimeout is how long the gateway may take: in all for small
 	// requests, and beyond the time its body may take for a PUT. The content of a
 	// streamed response has no deadline. Default 60 s.

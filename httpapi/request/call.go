@@ -135,6 +135,7 @@ func (c *Call) end() {
 		c.Env.counterOf(c.Route).Answered(c.HTTP.Response.StatusCode(), c.Start)
 		c.HTTP.Response.Header.SetCanonical(render.HeaderRequestID, c.RequestID)
 		c.leaveBody()
+		c.closeIfOverloaded()
 		c.Env.closeIfStopping(c.HTTP)
 	}
 	if !c.withdrawn && !c.Streaming {
@@ -184,6 +185,17 @@ func (c *Call) leaveBody() {
 		c.conn.DiscardInBackground()
 	}
 	c.conn.Linger.Store(true)
+}
+
+// closeIfOverloaded ends the connection of a large upload under overload. Its receive window has grown to megabytes, so
+// the next upload would use the link before it is admitted.
+func (c *Call) closeIfOverloaded() {
+	const largeBytes = 256 << 10
+	overloaded := c.Env.Config.Overloaded
+	if overloaded != nil && c.body != nil && c.body.whole && c.conn != nil && c.conn.Taken > largeBytes &&
+		overloaded(c.owner) {
+		c.HTTP.SetConnectionClose()
+	}
 }
 
 // check validates and authorizes a request. A request whose framing is in doubt ends its connection.

@@ -38,6 +38,9 @@ func (c *Client) ExpectPut(owner string, size int64) error {
 	return c.backlog.Expect(owner)
 }
 
+// Overloaded reports whether an owner's large uploads arrive faster than they complete.
+func (c *Client) Overloaded(owner string) bool { return c.backlog.Overloaded(owner) }
+
 // put stores a body, with memory from a part of the credit.
 func (c *Client) put(
 	ctx context.Context, req *model.PutRequest, modified int64, from credit.Part,

@@ -74,6 +74,14 @@ func (b *Backlog) Expect(owner string) error {
 	return nil
 }
 
+// Overloaded reports whether the owner's uploads arrive faster than they complete.
+func (b *Backlog) Overloaded(owner string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q := b.queues[owner]
+	return q != nil && q.overloaded(time.Now())
+}
+
 // Open adds an upload of size bytes (-1 if unknown). A full queue rejects its oldest upload, whose client has most
 // likely left. The new client might send its whole body before it reads a rejection.
 func (b *Backlog) Open(owner string, size int64) *Upload {

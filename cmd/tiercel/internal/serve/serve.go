@@ -201,6 +201,7 @@ func (s *serving) open(ctx context.Context) error {
 		SpoolDir:       filepath.Join(s.cfg.DataDir, "tmp"),
 		MaxConnections: s.maxConnections(), Links: s.links, Registry: s.registry, MasterTerm: s.node.MasterTerm,
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
+		Overloaded: s.client.Overloaded,
 	}), s.client)
 	_, err = actors.Start(s.node, s.data, s.options())
 	return err
