@@ -155,6 +155,14 @@ func Pick(req Request, workers []Worker, by Ranking) (members []string, judged [
 			lift(judged, slow) // a slow copy is better than none
 			members = choose(req, members, judged, byNode, d)
 		}
+		if cut := cutFollowers(members, byNode); cut > 0 { // and better than one that the primary cannot reach
+			lifted, used := slices.Clone(judged), domainsOf(req.Existing, byNode)
+			lift(lifted, SlowDisk)
+			lift(lifted, slow)
+			if others := choose(req, nil, lifted, byNode, used); cutFollowers(others, byNode) < cut {
+				members, judged, d = others, lifted, used
+			}
+		}
 	}
 	if req.Copies = min(req.Copies, req.Least); len(members) < req.Copies {
 		lift(judged, InMaintenance)
@@ -162,6 +170,16 @@ func Pick(req Request, workers []Worker, by Ranking) (members []string, judged [
 	}
 	return members, mark(judged, members, byNode, d,
 		"another rack or datacenter comes first, and among similar scores the worker with fewer open volumes")
+}
+
+// cutFollowers returns how many members the first one cannot reach.
+func cutFollowers(members []string, byNode map[string]*Worker) (n int) {
+	for _, node := range members {
+		if slices.Contains(byNode[node].CutFrom, members[0]) {
+			n++
+		}
+	}
+	return n
 }
 
 // lift lets the workers with this refusal be chosen.
