@@ -4,10 +4,10 @@ import "fmt"
 
 // Reason describes the measurement.
 func (l *SlowLink) Reason() string {
-	verb := "receives"
+	direction := "receives"
 	if l.Outbound {
-		verb = "sends"
+		direction = "sends"
 	}
 	return fmt.Sprintf("the host %s %.1f Mbit/s, another host %.0f Mbit/s",
-		verb, float64(l.BytesPerSecond)*8/1e6, float64(l.ReferenceBytesPerSecond)*8/1e6)
+		direction, float64(l.BytesPerSecond)*8/1e6, float64(l.ReferenceBytesPerSecond)*8/1e6)
 }

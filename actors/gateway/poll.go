@@ -9,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// poll gets a read index in one round trip, from the master and the other voters at once (decision 52).
+// poll gets a read index in one round trip, from the master and the other voters in parallel (decision 52).
 type poll struct {
 	asked   []string // nodes
 	replies []*messages.PollLeaderReply

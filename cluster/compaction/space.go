@@ -59,8 +59,8 @@ func (s *Space) awaitsMaintenance(row *messages.VolumeRow) bool {
 	return row.LiveBytes > 0 && slices.ContainsFunc(row.Members, planned) && s.Pressure(row) == Roomy
 }
 
-// awaitsRepair reports whether a volume must not be merged yet, because copies are being restored or one of its own is
-// missing. Repair sends one copy where a merge sends all, and both would move the same bytes at once.
+// awaitsRepair reports whether a volume must not be merged yet, because copies are being restored or it lacks one.
+// Repair sends one copy where a merge sends all, and both would move the same bytes concurrently.
 func (s *Space) awaitsRepair(row *messages.VolumeRow) bool {
 	missing := func(m *messages.VolumeMember) bool {
 		return s.Awaited[m.Node] && (!m.Verified && !m.Damaged || !s.Workers[m.Node].GetReached())
