@@ -7,6 +7,8 @@ import (
 
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -117,7 +119,7 @@ func (c files) missing(m *messages.Stat, marker *messages.FileRow) error {
 			"this version of %s is a delete marker and has no content", m.Path)
 	}
 	if marker != nil {
-		return err.With(model.DetailDeleteMarker, rules.MarkerName(marker))
+		return err.With(model.DetailDeleteMarker, namespace.MarkerName(marker))
 	}
 	return err
 }
@@ -125,7 +127,7 @@ func (c files) missing(m *messages.Stat, marker *messages.FileRow) error {
 // lost reports whether any extent is known to be gone, so that the reader gets an explanation instead of a short file.
 func (c files) lost(extents []*messages.Extent) bool {
 	for _, e := range extents {
-		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && rules.ExtentState(v, e) != rules.ExtentOK {
+		if v, ok := c.cat.Volume(e.Volume); ok && len(v.Lost) > 0 && storage.ExtentState(v, e) != storage.ExtentOK {
 			return true
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/license"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
@@ -56,7 +56,7 @@ func checkPut(f *messages.FileAttributes, idempotencyKey string, body []byte) er
 }
 
 func checkFile(f *messages.FileAttributes, idempotencyKey string) error {
-	if field, mustBe := catalog.BadAttribute(f, idempotencyKey); field != "" {
+	if field, mustBe := namespace.BadAttribute(f, idempotencyKey); field != "" {
 		return model.Errorf(model.CodeInvalidArgument, "put", "the file's %s must be %s", field, mustBe)
 	}
 	return checkName(f.Tenant, f.Path)

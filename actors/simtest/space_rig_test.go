@@ -267,7 +267,7 @@ func allExtents(c *rules.Catalog) (all []*messages.NamedExtent) {
 		volumes[row.Id] = true
 	}
 	for after := ""; ; {
-		found, next := c.Named(volumes, after, 1<<16)
+		found, next := c.ExtentsInVolumes(volumes, after, 1<<16)
 		if all, after = append(all, found...), next; next == "" {
 			return all
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
@@ -34,7 +35,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 	for id := range volumes { // a set: the order does not matter
 		named[id] = true
 	}
-	found, next := c.Named(named, after, rows)
+	found, next := c.ExtentsInVolumes(named, after, rows)
 	for _, n := range found {
 		state := pieceState(volumes[n.Extent.Volume], n.Extent)
 		if state == messages.ContentState_CONTENT_STATE_UNSPECIFIED || n.Upload != 0 ||
@@ -49,7 +50,7 @@ func Files(c *catalog.Catalog, tenant, after string, rows, limit int) (p Page) {
 		if p.Files = Merge(p.Files, piece); len(p.Files) > max(limit, 1) {
 			p.Files = p.Files[:len(p.Files)-1]
 			last := p.Files[len(p.Files)-1]
-			next = catalog.Behind(last)
+			next = catalog.CursorAfter(last)
 			break
 		}
 	}
@@ -116,7 +117,7 @@ func restState(row *messages.VolumeRow, stands replication.Availability) message
 
 // pieceState returns the state of one extent of an affected volume.
 func pieceState(v affectedVolume, e *messages.Extent) messages.ContentState {
-	if catalog.ExtentState(v.row, e) == catalog.ExtentLost {
+	if storage.ExtentState(v.row, e) == storage.ExtentLost {
 		return messages.ContentState_CONTENT_LOST
 	}
 	return v.rest

@@ -32,7 +32,7 @@ func (g *Gathering) Add(p Page) (more, room bool) {
 		}
 		if len(g.Files) == g.Limit {
 			last := g.Files[len(g.Files)-1]
-			g.Next = catalog.Behind(last)
+			g.Next = catalog.CursorAfter(last)
 			break
 		}
 		g.Files = append(g.Files, f)

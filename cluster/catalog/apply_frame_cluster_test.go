@@ -6,7 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/messages"
 )
 
@@ -76,7 +77,7 @@ func (f *frame) openSession(m *messages.OpenSession) {
 			continue
 		}
 		newer++
-		if sessions[id].Incarnation < m.Incarnation || newer >= catalog.MaxSessionsPerIncarnation {
+		if sessions[id].Incarnation < m.Incarnation || newer >= core.MaxSessionsPerIncarnation {
 			f.may("s/"+id, "-")
 			f.dropUploads(id)
 		}
@@ -92,7 +93,7 @@ func (f *frame) dropUploads(session string) {
 func (f *frame) transit(node string, to messages.WorkerState) {
 	f.may("w/"+node, "state transitions.+")
 	kept := len(rowBefore[*messages.WorkerRow](f, "w/"+node).Transitions)
-	f.mayIf(kept == catalog.MaxWorkerTransitions, "w/"+node, "transitions")
+	f.mayIf(kept == storage.MaxWorkerTransitions, "w/"+node, "transitions")
 	for id, s := range rowsBefore[*messages.SessionRow](f, "s/") {
 		if s.Node == node && to >= messages.WorkerState_DECOMMISSIONED {
 			f.dropUploads(id)
@@ -156,7 +157,7 @@ func (f *frame) changeJob(id uint64, to messages.JobState) {
 	f.mayIf(to == messages.JobState_FAILED, "b/"+hex16(id), "blockers")
 	f.mayIf(to == messages.JobState_CANCELLED && job.Kind == messages.JobKind_DRAIN, "w/"+job.Subject, "draining")
 	for key, other := range jobs {
-		f.mayIf(len(jobs) > catalog.MaxEndedJobs && (other == job || !other.Active()), "b/"+key, "-")
+		f.mayIf(len(jobs) > storage.MaxEndedJobs && (other == job || !other.Active()), "b/"+key, "-")
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -27,7 +27,7 @@ func (f *frame) eachChangedFile(fn func(tree, lifecycle.Rules, lifecycle.File)) 
 	for name, change := range f.changes {
 		if row, isFile := change.before.(*messages.FileRow); isFile {
 			key, _, _ := strings.Cut(name[len("f/"):], "\x01")
-			tenant, path := catalog.SplitFileKey(key)
+			tenant, path := namespace.SplitFileKey(key)
 			rule, _ := f.tree(tenant).rules(path)
 			fn(f.tree(tenant), rules[tenant],
 				lifecycle.File{Path: path, Row: row, BornMs: int64(row.AgesFromMs), Versioned: rule != nil})

@@ -7,7 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -30,7 +31,7 @@ func (s *randomSite) path() string {
 // stored returns a random file row whose key has one of the prefixes, or else an empty row.
 func (s *randomSite) stored(prefixes ...string) (string, *messages.FileRow) {
 	key := oneOf(s, s.ix.keysBelow(pathKey(s.tenant, oneOf(s, prefixes...)))...)
-	_, name := catalog.SplitFileKey(key)
+	_, name := namespace.SplitFileKey(key)
 	return cmp.Or(name, s.path()), decodeRow("f", s.ix.rows[key]).(*messages.FileRow)
 }
 
@@ -60,9 +61,9 @@ func (s *randomSite) attributes(name string) *messages.FileAttributes {
 
 // content returns new extents for a file: inline, or for a manifest of one or two rows.
 func (s *randomSite) content(file *messages.FileAttributes) []*messages.Extent {
-	sizes := make([]uint64, oneOf(s, 1, 1, 1, 2, catalog.MaxInlineExtents+1))
+	sizes := make([]uint64, oneOf(s, 1, 1, 1, 2, core.MaxInlineExtents+1))
 	if s.oneIn(100) {
-		sizes = make([]uint64, catalog.ManifestChunkExtents+1)
+		sizes = make([]uint64, core.ManifestChunkExtents+1)
 	}
 	sizes[0] = file.SizeBytes
 	return s.extents(s.openVolume(file.Tier), sizes...)

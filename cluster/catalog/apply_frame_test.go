@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -141,7 +141,7 @@ func rowName(key string, row proto.Message) string {
 	if !isFile {
 		return key
 	}
-	tenant, path := catalog.SplitFileKey(rest)
+	tenant, path := namespace.SplitFileKey(rest)
 	if place, _ := release.Parse(path); model.IsReleaseRow(path) && place.Kind != release.KindFile {
 		return key
 	}

@@ -19,7 +19,8 @@ func TestLargeTables_AreInOrderAndHoldNothingThatIsCached(t *testing.T) {
 		ix := newMemIndex()
 		ix.Set(prefix+hex16(1), "")
 		loaded := catalog.New(ix)
-		assert.Equal(t, loaded, catalog.Reopen(ix, upgrade.Newest, loaded.Summary()), "table %q is cached", prefix)
+		reopened := catalog.Reopen(ix, upgrade.Newest, loaded.Summary())
+		assert.True(t, catalog.SameCaches(loaded, reopened), "table %q is cached", prefix)
 	}
 }
 

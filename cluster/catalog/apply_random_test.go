@@ -276,7 +276,7 @@ func (s *story) move() *messages.Command {
 			named[v.Id] = true
 		}
 	}
-	found, _ := s.r.c.Named(named, "", 1+s.rng.IntN(40))
+	found, _ := s.r.c.ExtentsInVolumes(named, "", 1+s.rng.IntN(40))
 	if len(found) == 0 {
 		return moveRecord(&messages.Extent{Volume: s.some(5)}, &messages.Extent{})
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
@@ -186,14 +187,14 @@ func TestMasterStarted_LeavesOutNumbersThatALostPartOfTheLogMayHaveGiven(t *test
 	for gen, gave := range map[uint64]bool{
 		lost - 1: true, lost: false, lost + 1499: false, lost + 1500: true, lost + 1501: false,
 	} {
-		assert.Equal(t, gave, catalog.IssuedGeneration(cluster, gen), "%d", gen)
+		assert.Equal(t, gave, storage.IssuedGeneration(cluster, gen), "%d", gen)
 	}
 	for term := range uint64(400) {
 		start(4+term, 10)
 		r.mustDo(createVolume(model.TierCritical, "w-1"))
 	}
 	assert.Len(t, r.c.Cluster().NeverGiven, 256)
-	assert.False(t, catalog.IssuedGeneration(r.c.Cluster(), lost), "the oldest are remembered")
+	assert.False(t, storage.IssuedGeneration(r.c.Cluster(), lost), "the oldest are remembered")
 	assert.Empty(t, r.c.Verify())
 }
 

@@ -5,39 +5,33 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/license"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
 
-// nextCluster returns a copy of the cluster row, to change and pass to setCluster.
-func (c *Catalog) nextCluster() *messages.ClusterRow { return proto.CloneOf(c.cluster) }
-
-// setCluster replaces the cluster row. The old row stays unchanged for its readers.
-func (c *Catalog) setCluster(row *messages.ClusterRow) {
-	c.cluster = row
-	c.setRow(keyCluster, row)
-}
-
 // bootstrap creates the cluster: its id, and every default, so that later programs with other defaults do not change
 // it. It works once in the life of a cluster.
-func (c *Catalog) bootstrap(e entry, boot *messages.Bootstrap) *messages.CommandResult {
-	if c.cluster != nil {
-		return refuse("already_bootstrapped", "cluster_id", c.cluster.ClusterId)
+func (c *Catalog) bootstrap(e core.Entry, boot *messages.Bootstrap) *messages.CommandResult {
+	if c.state.ClusterRow != nil {
+		return refusal.New("already_bootstrapped", "cluster_id", c.state.ClusterRow.ClusterId)
 	}
-	c.checkVersion(boot.GetClusterVersion())
-	if c.halted != nil {
+	c.state.CheckVersion(boot.GetClusterVersion())
+	if c.state.Halted != nil {
 		return nil
 	}
 	field := ""
 	switch {
-	case !validName(boot.GetClusterId()):
+	case !core.ValidName(boot.GetClusterId()):
 		field = "cluster_id"
-	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= MaxReplicas:
+	case boot.ReplicationFactor < 1 || boot.ReplicationFactor >= core.MaxReplicas:
 		field = "replication_factor"
 	case boot.ClusterVersion == 0:
 		field = "cluster_version"
-	case boot.IdempotencyKeysPerTenant > MaxIdempotencyKeysPerTenant:
+	case boot.IdempotencyKeysPerTenant > core.MaxIdempotencyKeysPerTenant:
 		field = "idempotency_keys_per_tenant"
 	case !validTiers(boot.Tiers):
 		field = "tiers"
@@ -47,7 +41,7 @@ func (c *Catalog) bootstrap(e entry, boot *messages.Bootstrap) *messages.Command
 		field = "license"
 	}
 	if field != "" {
-		return refuse("bad_bootstrap", "field", field)
+		return refusal.New("bad_bootstrap", "field", field)
 	}
 	row := &messages.ClusterRow{
 		ClusterId:                boot.ClusterId,
@@ -56,80 +50,81 @@ func (c *Catalog) bootstrap(e entry, boot *messages.Bootstrap) *messages.Command
 		NextReplicaGen:           1,
 		ClusterVersion:           boot.ClusterVersion,
 		ReplicationFactor:        boot.ReplicationFactor,
-		CreatedUnixMs:            e.cmd.ProposedUnixMs,
+		CreatedUnixMs:            e.Cmd.ProposedUnixMs,
 		IdempotencyKeysPerTenant: boot.IdempotencyKeysPerTenant,
 		Failover:                 boot.Failover,
 	}
 	if boot.Settings != nil {
 		row.Settings = proto.CloneOf(boot.Settings)
-		row.Settings.Version = e.index
+		row.Settings.Version = e.Index
 	}
 	if boot.License != nil {
-		row.License, _, _ = license.Install(nil, boot.License, e.index) // nil if it has expired
+		row.License, _, _ = license.Install(nil, boot.License, e.Index) // nil if it has expired
 	}
 	for _, tier := range boot.Tiers {
 		row.Tiers = append(row.Tiers, proto.CloneOf(tier))
 	}
-	c.setCluster(row)
-	c.record(e, messages.EventRow_FOUNDED, &event{Subject: row.ClusterId})
-	return &messages.CommandResult{Version: e.index, Created: true}
+	c.state.SetCluster(row)
+	c.state.RecordEvent(e, messages.EventRow_FOUNDED, &core.Event{Subject: row.ClusterId})
+	return &messages.CommandResult{Version: e.Index, Created: true}
 }
 
 // validTiers reports whether a table of tiers is valid: known tiers, with patterns that can match a path.
 func validTiers(rows []*messages.TierRow) bool {
 	total := len(rows)
 	for _, row := range rows {
-		if !validTier(row.GetTier()) {
+		if !core.ValidTier(row.GetTier()) {
 			return false
 		}
 		total += len(row.Prefixes) + len(row.Suffixes)
 		for _, p := range row.Prefixes {
-			if !validName(p) || p[0] != '/' {
+			if !core.ValidName(p) || p[0] != '/' {
 				return false
 			}
 		}
 		for _, p := range row.Suffixes {
-			if !validName(p) {
+			if !core.ValidName(p) {
 				return false
 			}
 		}
 	}
-	return total <= MaxTierPatterns
+	return total <= core.MaxTierPatterns
 }
 
 // masterStarted records the master of a term. Raft has one leader in a term, so the same term from another node is
 // refused like an older term.
-func (c *Catalog) masterStarted(e entry, started *messages.MasterStarted) *messages.CommandResult {
-	node, term, old := started.GetNode(), started.GetTerm(), c.cluster
+func (c *Catalog) masterStarted(e core.Entry, started *messages.MasterStarted) *messages.CommandResult {
+	node, term, old := started.GetNode(), started.GetTerm(), c.state.ClusterRow
 	switch {
-	case !validName(node):
-		return badField("node")
+	case !core.ValidName(node):
+		return refusal.BadField("node")
 	case term == 0:
-		return badField("term")
+		return refusal.BadField("term")
 	case started.Generation != 0 && started.Generation != old.Generation:
-		return refuse("stale_generation_of_cluster", "generation", decimal(old.Generation))
+		return refusal.New("stale_generation_of_cluster", "generation", refusal.Decimal(old.Generation))
 	case term < old.Term, term == old.Term && node != old.Master:
-		return refuse("stale_term", "term", decimal(old.Term), "master", old.Master)
+		return refusal.New("stale_term", "term", refusal.Decimal(old.Term), "master", old.Master)
 	case term == old.Term:
-		return &messages.CommandResult{Version: e.index}
+		return &messages.CommandResult{Version: e.Index}
 	}
-	row := c.nextCluster()
-	row.Term, row.Master, row.MasterSinceUnixMs = term, node, e.cmd.ProposedUnixMs
+	row := c.state.NextCluster()
+	row.Term, row.Master, row.MasterSinceUnixMs = term, node, e.Cmd.ProposedUnixMs
 	if row.KeptMaster != node {
 		row.KeptMaster = "" // the node that an operator chose has failed, or could not become master
 	}
 	if old.Term != 0 {
-		row.NextVolume += min(started.Skip, MaxSkip)
-		skipReplicaGens(row, row.NextReplicaGen+min(started.Skip, MaxSkip))
+		row.NextVolume += min(started.Skip, storage.MaxSkip)
+		storage.SkipReplicaGens(row, row.NextReplicaGen+min(started.Skip, storage.MaxSkip))
 	}
-	row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.index})
+	row.TermStarts = append(row.TermStarts, &messages.TermStart{Term: term, Index: e.Index})
 	if n := len(row.TermStarts); n > maxTermStarts {
 		row.TermStarts = row.TermStarts[n-maxTermStarts:]
 	}
-	c.inheritPins(e, row)
-	c.setCluster(row)
-	c.record(e, messages.EventRow_MASTER_ELECTED, &event{Worker: node, Subject: old.Master, Election: started.Election})
-	return &messages.CommandResult{Version: e.index}
+	c.state.InheritPins(e, row)
+	c.state.SetCluster(row)
+	c.state.RecordEvent(e, messages.EventRow_MASTER_ELECTED,
+		&core.Event{Worker: node, Subject: old.Master, Election: started.Election})
+	return &messages.CommandResult{Version: e.Index}
 }
 
 // maxTermStarts limits ClusterRow.term_starts.
@@ -157,59 +152,59 @@ func Follows(own *messages.ClusterRow, term uint64, master *messages.ClusterRow)
 }
 
 // keepMaster records which node an operator wants as master. Without a node, the best candidate leads.
-func (c *Catalog) keepMaster(e entry, keep *messages.KeepMaster) *messages.CommandResult {
+func (c *Catalog) keepMaster(e core.Entry, keep *messages.KeepMaster) *messages.CommandResult {
 	node := keep.GetNode()
-	if refused := c.checkWorker(node); node != "" && refused != nil {
+	if refused := c.state.CheckWorker(node); node != "" && refused != nil {
 		return refused
 	}
-	if c.cluster.KeptMaster != node {
-		row := c.nextCluster()
+	if c.state.ClusterRow.KeptMaster != node {
+		row := c.state.NextCluster()
 		row.KeptMaster = node
-		c.setCluster(row)
-		c.record(e, messages.EventRow_MASTER_CHOSEN, &event{Worker: node})
+		c.state.SetCluster(row)
+		c.state.RecordEvent(e, messages.EventRow_MASTER_CHOSEN, &core.Event{Worker: node})
 	}
-	return &messages.CommandResult{Version: e.index}
+	return &messages.CommandResult{Version: e.Index}
 }
 
 // raiseVersion raises the cluster version. All nodes switch to the new rules at the same log entry.
-func (c *Catalog) raiseVersion(e entry, raise *messages.RaiseVersion) *messages.CommandResult {
+func (c *Catalog) raiseVersion(e core.Entry, raise *messages.RaiseVersion) *messages.CommandResult {
 	version := raise.GetVersion()
-	if c.since(version) {
-		return &messages.CommandResult{Version: e.index}
+	if c.state.Since(version) {
+		return &messages.CommandResult{Version: e.Index}
 	}
-	nodes, rows := c.Workers()
+	nodes, rows := c.state.Workers()
 	switch older := upgrade.Older(version, nodes, rows); {
 	case len(nodes) == 0:
-		return refuse("no_worker", "node", "that knows version "+decimal(uint64(version)))
+		return refusal.New("no_worker", "node", "that knows version "+refusal.Decimal(uint64(version)))
 	case len(older) > 0:
-		return refuse("older_nodes", "node", older[0], "version", decimal(uint64(version)))
+		return refusal.New("older_nodes", "node", older[0], "version", refusal.Decimal(uint64(version)))
 	}
 	// All nodes knew the version when they started last. If this one does not, it runs an older program again.
-	if c.checkVersion(version); c.halted != nil {
+	if c.state.CheckVersion(version); c.state.Halted != nil {
 		return nil
 	}
-	row := c.nextCluster()
+	row := c.state.NextCluster()
 	row.ClusterVersion = version
-	c.setCluster(row)
-	c.record(e, messages.EventRow_VERSION_RAISED, &event{Number: uint64(version)})
-	return &messages.CommandResult{Version: e.index, Created: true}
+	c.state.SetCluster(row)
+	c.state.RecordEvent(e, messages.EventRow_VERSION_RAISED, &core.Event{Number: uint64(version)})
+	return &messages.CommandResult{Version: e.Index, Created: true}
 }
 
 // checkStateHash compares the proposer's hash of the state after entry at_index with this node's. It can compare only
 // if at_index is the last entry that was applied; otherwise the result says that nothing was compared. If the hashes
 // differ, one of the two nodes is wrong, and this node stops: it must not vote with a different state.
-func (c *Catalog) checkStateHash(e entry, check *messages.CheckStateHash) *messages.CommandResult {
+func (c *Catalog) checkStateHash(e core.Entry, check *messages.CheckStateHash) *messages.CommandResult {
 	at, theirs := check.GetAtIndex(), check.GetHash()
 	switch {
-	case len(theirs) != len(c.hash.bytes()):
-		return badField("hash")
-	case at >= e.index:
-		return refuse("future_hash")
-	case at != c.applied || at+1 != e.index:
+	case len(theirs) != len(c.state.Hash.Bytes()):
+		return refusal.BadField("hash")
+	case at >= e.Index:
+		return refusal.New("future_hash")
+	case at != c.state.AppliedIndex || at+1 != e.Index:
 		return &messages.CommandResult{Details: map[string]string{"compared": "false"}}
 	}
 	if ours := c.StateHash(); !bytes.Equal(ours, theirs) {
-		c.halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
+		c.state.Halt("corrupt", "the state after entry %d is %x here and %x at the master; "+
 			"this node has diverged, rebuild it from another voter's snapshot", at, ours, theirs)
 		return nil
 	}

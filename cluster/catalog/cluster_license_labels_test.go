@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -22,7 +22,7 @@ func TestLicense_AWorkerDoesNotMoveToAnotherDatacenterByAnotherLabel(t *testing.
 	r.mustDo(at(2, "east"))
 	r.mustDo(at(3, "west"))
 	r.mustDo(setLicense("professional", 200, 1000))
-	assert.Equal(t, "east", r.mustDo(at(2, "west")).Details[catalog.DetailKeptDC])
+	assert.Equal(t, "east", r.mustDo(at(2, "west")).Details[storage.DetailKeptDC])
 	row, _ := r.c.Worker("d-2")
 	assert.Equal(t, "east", row.Dc, "taken in, where it was")
 	for _, stays := range []*messages.Command{at(1, "east"), at(2, "east"), at(3, "west")} {
@@ -55,8 +55,8 @@ func TestLicense_AMistypedLabelIsCorrectedByStartingAllWorkersWithTheRightOne(t 
 	}
 	for _, level := range []string{"free", "standard", "professional"} {
 		r := mistyped(level)
-		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[catalog.DetailKeptDC])
-		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[catalog.DetailKeptDC], "its heartbeat says it again")
+		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[storage.DetailKeptDC])
+		assert.Equal(t, "esat", r.mustDo(start(1, "east")).Details[storage.DetailKeptDC], "its heartbeat says it again")
 		r.mustDo(start(3, "east"))
 		assert.Equal(t, []string{"esat/east", "esat/", "esat/east"}, labels(r),
 			"%s: nobody is elsewhere on the way", level)

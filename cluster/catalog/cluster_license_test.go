@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -343,7 +343,7 @@ func TestLicense_FactsThatCannotBeAreRefused(t *testing.T) {
 		"no customer":      func(s *messages.SetLicense) { s.License.Customer = "" },
 		"an unknown level": func(s *messages.SetLicense) { s.License.Level = "gold" },
 		"too long a cluster": func(s *messages.SetLicense) {
-			s.License.Cluster = strings.Repeat("x", catalog.MaxNameBytes+1)
+			s.License.Cluster = strings.Repeat("x", core.MaxNameBytes+1)
 		},
 		"no time":                    func(s *messages.SetLicense) { s.License.ExpiresUnixMs = 1 },
 		"a proposer without a clock": func(s *messages.SetLicense) { s.AtUnixMs = 0 },

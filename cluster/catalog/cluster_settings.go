@@ -6,36 +6,40 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/license"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
 
 // setSettings replaces the settings of the cluster.
-func (c *Catalog) setSettings(e entry, set *messages.SetSettings) *messages.CommandResult {
-	now := c.cluster.GetSettings().GetVersion()
+func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages.CommandResult {
+	now := c.state.ClusterRow.GetSettings().GetVersion()
 	if set.IfVersion != 0 && set.IfVersion != now {
-		return refuse("settings_version", "version", decimal(now))
+		return refusal.New("settings_version", "version", refusal.Decimal(now))
 	}
 	if field := wrongSetting(set.GetSettings()); field != "" {
-		return badField(field)
+		return refusal.BadField(field)
 	}
 	// An unlicensed value that is set already does not keep operators from changing other settings. It is rejected only
 	// if the command sets it explicitly.
-	if set.Settings.AutoRebalance && (set.AutoRebalanceAsked || !c.cluster.GetSettings().GetAutoRebalance()) {
-		if d := c.grant().Deny(license.AutoRebalance).ForSetting("rebalance.automatic"); d != nil {
-			return c.unlicensed(d)
+	if set.Settings.AutoRebalance && (set.AutoRebalanceAsked || !c.state.ClusterRow.GetSettings().GetAutoRebalance()) {
+		if d := c.state.Grant().Deny(license.AutoRebalance).ForSetting("rebalance.automatic"); d != nil {
+			return c.state.Unlicensed(d)
 		}
 	}
-	row := c.nextCluster()
+	row := c.state.NextCluster()
 	row.Settings = proto.CloneOf(set.Settings)
-	row.Settings.Version = e.index
-	c.record(e, messages.EventRow_SETTINGS_CHANGED, &event{OldSettings: c.cluster.Settings, NewSettings: row.Settings})
-	if row.Settings.UploadExpirySeconds != c.cluster.Settings.GetUploadExpirySeconds() {
-		c.scan(prefixFile)
+	row.Settings.Version = e.Index
+	c.state.RecordEvent(e, messages.EventRow_SETTINGS_CHANGED,
+		&core.Event{OldSettings: c.state.ClusterRow.Settings, NewSettings: row.Settings})
+	if row.Settings.UploadExpirySeconds != c.state.ClusterRow.Settings.GetUploadExpirySeconds() {
+		c.state.Reschedule(table.PrefixFile)
 	}
-	c.setCluster(row)
-	return &messages.CommandResult{Version: e.index}
+	c.state.SetCluster(row)
+	return &messages.CommandResult{Version: e.Index}
 }
 
 // wrongSetting returns the name of the first invalid field, or "".
@@ -67,38 +71,38 @@ func isShare(v float64) bool { return v >= 0 && v <= 1 }
 
 // setTier replaces the row of a tier. Stored files stay in their volumes, new ones follow the new row, and a job adapts
 // the number of copies.
-func (c *Catalog) setTier(e entry, set *messages.SetTier) *messages.CommandResult {
+func (c *Catalog) setTier(e core.Entry, set *messages.SetTier) *messages.CommandResult {
 	t := set.GetTier()
 	switch {
-	case t == nil || !validTier(t.Tier):
-		return badField("tier")
-	case t.Copies > MaxReplicas:
-		return badField("copies")
-	case t.MinCopies > MaxReplicas || t.Copies != 0 && t.MinCopies > t.Copies:
-		return badField("min_copies")
+	case t == nil || !core.ValidTier(t.Tier):
+		return refusal.BadField("tier")
+	case t.Copies > core.MaxReplicas:
+		return refusal.BadField("copies")
+	case t.MinCopies > core.MaxReplicas || t.Copies != 0 && t.MinCopies > t.Copies:
+		return refusal.BadField("min_copies")
 	case !slices.Contains([]string{"", "any", "nvme", "ssd", "hdd"}, t.DiskPreference):
-		return badField("disk_preference")
+		return refusal.BadField("disk_preference")
 	}
 	if refused := c.checkLicensedTier(set); refused != nil {
 		return refused
 	}
-	row := c.nextCluster()
+	row := c.state.NextCluster()
 	row.Tiers = slices.DeleteFunc(row.Tiers, func(r *messages.TierRow) bool { return r.Tier == t.Tier })
 	for _, other := range row.Tiers {
 		for _, p := range slices.Concat(t.Prefixes, t.Suffixes) {
 			if slices.Contains(other.Prefixes, p) || slices.Contains(other.Suffixes, p) {
-				return refuse("pattern_taken", "pattern", p, "tier", strconv.Itoa(int(other.Tier)))
+				return refusal.New("pattern_taken", "pattern", p, "tier", strconv.Itoa(int(other.Tier)))
 			}
 		}
 	}
 	changed := proto.CloneOf(t)
-	changed.ChangedUnixMs = e.cmd.ProposedUnixMs
+	changed.ChangedUnixMs = e.Cmd.ProposedUnixMs
 	row.Tiers = append(row.Tiers, changed)
 	slices.SortStableFunc(row.Tiers, func(a, b *messages.TierRow) int { return int(a.Tier) - int(b.Tier) })
 	if !validTiers(row.Tiers) {
-		return badField("prefixes and suffixes")
+		return refusal.BadField("prefixes and suffixes")
 	}
-	c.setCluster(row)
-	c.record(e, messages.EventRow_TIER_CHANGED, &event{Number: uint64(t.Tier)})
-	return &messages.CommandResult{Version: e.index}
+	c.state.SetCluster(row)
+	c.state.RecordEvent(e, messages.EventRow_TIER_CHANGED, &core.Event{Number: uint64(t.Tier)})
+	return &messages.CommandResult{Version: e.Index}
 }

@@ -24,37 +24,25 @@
 // Volumes, tenants, sessions and uploads are cached as structs. New derives them from the rows, and each batch writes
 // the changed ones back.
 //
-// Only one goroutine may use a catalog at a time; others read a View. Read first: apply.go, file.go, file_extents.go,
-// retry_sessions.go.
+// Only one goroutine may use a catalog at a time; others read a View. Read first: apply.go, dispatch.go.
 //
-// # Subjects
+// # Layers
 //
-// All rules change the same rows and caches within one log entry, so they share one package. The name of a file starts
-// with its subject. A test compares this table with the directory.
+// The rules are in subpackages. The State of each layer embeds that of the layer before it, so imports go in one
+// direction. The few calls in the other direction are connected in one place, in load.go.
 //
-//	subject    files, after the prefix                what it decides
-//	apply      hash keys limits load proposals        how an entry reaches its rule, how rows are stored and hashed,
-//	           queries rejections rows validation     and how a rejection is worded
-//	           views
-//	retry      idempotency sessions                   whether a command repeats an earlier one
-//	cluster    events license settings                bootstrap, the master's epoch, the cluster version, the licence
-//	worker     jobs maintenance                       which workers exist, their states, and the jobs that move data
-//	volume     contents generations replicas          the state of a volume, and which workers hold its replicas
-//	           feed index
-//	file       directory extents list                 whether a put, move or delete succeeds; what a listing returns
-//	upload     compose                                how staged extents or parts become one file
-//	version    gaps list locks rules timeline         which old versions are kept or locked, and which of them were
-//	           timestamps                             current at a given time
-//	release    content expiry leases publish read     how a directory is published, and how long its releases and
-//	           staging                                staging directories stay
-//	lifecycle  deadlines eviction expiry              when files, versions and uploads expire or are evicted
-//	space      compaction garbage pins                which records are live, and when a volume may be dropped
-//	           records tiers
-//	tenant     charges quotas shares survey           what a file is charged, and whether it fits its tenant's quota
-//	link       dates feed missing queue read receive  which changes are sent to a linked cluster, or accepted from it
-//	           release release_files release_receive release_walk
-//	recovery   divergence lostfound                   what is trusted after a recovery, and what goes to /lost+found
-//	verify     releases rows tally                    whether the state keeps the invariants above
+//	table      typed rows, the state hash, the work budget
+//	core       the cluster row, the expiry clock, events, limits
+//	storage    workers, jobs, volumes, replicas, pins
+//	namespace  files, their records, and the accounts of tenants
+//	versions   versioning rules, object lock, listings of the past
+//	uploads    sessions, and content that arrives in several commands
+//	releases   releases, leases, staging, renames of directories
+//	links      changes that are sent to a linked cluster, or accepted from it
+//	expiry     deadlines, expiry, eviction
+//
+// This package has the dispatch table, loading, Verify, and the commands that concern several layers. Its tests cover
+// all layers through Apply. Package refusal words the rejections.
 //
 // It imports cluster/link, cluster/lifecycle (what the rules mean for a file), cluster/archive (for lost+found),
 // cluster/lock, cluster/events (limits of events), cluster/compaction (which volumes are damaged), cluster/model,

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -57,13 +57,13 @@ func TestPutFile_ReplacesAndReleasesThePreviousBytes(t *testing.T) {
 }
 
 func TestPutFile_OfManyExtentsHasAManifest(t *testing.T) {
-	bodies := make([]uint64, 2*catalog.ManifestChunkExtents+5)
+	bodies := make([]uint64, 2*core.ManifestChunkExtents+5)
 	for i := range bodies {
 		bodies[i] = uint64(i)
 	}
 	for _, c := range []struct{ extents, rows int }{
-		{0, 0}, {1, 0}, {catalog.MaxInlineExtents, 0}, {catalog.MaxInlineExtents + 1, 1},
-		{catalog.ManifestChunkExtents, 1}, {catalog.ManifestChunkExtents + 1, 2}, {len(bodies), 3},
+		{0, 0}, {1, 0}, {core.MaxInlineExtents, 0}, {core.MaxInlineExtents + 1, 1},
+		{core.ManifestChunkExtents, 1}, {core.ManifestChunkExtents + 1, 2}, {len(bodies), 3},
 	} {
 		r := newRig(t)
 		r.mustDo(r.put("/a", bodies[:c.extents]...))

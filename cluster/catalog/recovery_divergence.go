@@ -1,6 +1,8 @@
 package catalog
 
-import "tiercel/messages"
+import (
+	"tiercel/messages"
+)
 
 // beforeStart exceeds the number of entries between the first entry of a term and its MasterStarted. Those entries come
 // from masters that failed immediately after their election.

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -35,11 +35,11 @@ func TestRecovery_RaisesTheGenerationAndMovesEveryCounterOn(t *testing.T) {
 	after := r.c.Cluster()
 	assert.EqualValues(t, 7, after.Generation, "the generation is raised")
 	assert.Equal(t, "f-1", after.Fork)
-	assert.Equal(t, before.NextVolume+6*catalog.RecoveryGap, after.NextVolume)
-	assert.Equal(t, before.NextReplicaGen+6*catalog.RecoveryGap, after.NextReplicaGen)
-	assert.True(t, catalog.MayBeData(after, before.NextVolume), "what no row names may be data")
-	assert.False(t, catalog.MayBeData(after, before.NextVolume-1), "it was dropped before")
-	assert.True(t, catalog.MayBeData(after, after.NextVolume), "the catalog never made it")
+	assert.Equal(t, before.NextVolume+6*storage.RecoveryGap, after.NextVolume)
+	assert.Equal(t, before.NextReplicaGen+6*storage.RecoveryGap, after.NextReplicaGen)
+	assert.True(t, storage.MayBeData(after, before.NextVolume), "what no row names may be data")
+	assert.False(t, storage.MayBeData(after, before.NextVolume-1), "it was dropped before")
+	assert.True(t, storage.MayBeData(after, after.NextVolume), "the catalog never made it")
 	assert.Equal(t, after.NextReplicaGen, after.AdoptBelow)
 	assert.Equal(t, []string{"w-1?", "w-2?", "w-3?"}, r.members(volume),
 		"volumes and their members stay, and have to show what they hold")

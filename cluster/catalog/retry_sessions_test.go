@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -118,24 +118,24 @@ func TestOpenSession_MayEndTheSessionItWasSentIn(t *testing.T) {
 
 func TestOpenSession_BoundsTheSessionsOfOneIncarnation(t *testing.T) {
 	r := newRig(t)
-	for range catalog.MaxSessionsPerIncarnation {
+	for range core.MaxSessionsPerIncarnation {
 		r.mustDo(openSession("n-gw", 1))
 	}
 	_, ok := r.c.Session(r.session)
 	assert.False(t, ok, "the oldest has ended")
-	assert.Equal(t, catalog.MaxSessionsPerIncarnation, r.ix.count("s/"))
+	assert.Equal(t, core.MaxSessionsPerIncarnation, r.ix.count("s/"))
 }
 
 func TestSession_RefusesWhenItKeepsTooManyResults(t *testing.T) {
 	r := newRig(t)
 	r.c.Begin()
-	for seq := uint64(1); seq <= catalog.MaxSessionResults; seq++ {
+	for seq := uint64(1); seq <= core.MaxSessionResults; seq++ {
 		r.index++
 		_, err := r.c.Apply(r.index, as(r.session, seq, 0, deleteFile("/none", nil)))
 		require.NoError(t, err)
 	}
 	r.c.End()
-	const next = catalog.MaxSessionResults + 1
+	const next = core.MaxSessionResults + 1
 	res := r.refuses(model.CodeOverloaded, as(r.session, next, 0, r.put("/a", 10)))
 	assert.Equal(t, "65536", res.Details["results"])
 	r.mustDo(as(r.session, next, 10, r.put("/a", 10))) // not recorded, and low water makes room

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -38,7 +38,7 @@ func (r *rig) named(volume uint64, rows int) []*messages.NamedExtent {
 	var all []*messages.NamedExtent
 	for after, pages := "", 0; ; pages++ {
 		require.Less(r.t, pages, 10_000, "the walk ends")
-		found, next := r.c.Named(map[uint64]bool{volume: true}, after, rows)
+		found, next := r.c.ExtentsInVolumes(map[uint64]bool{volume: true}, after, rows)
 		all = append(all, found...)
 		if after = next; next == "" {
 			return all
@@ -131,7 +131,7 @@ func TestMoveRecord_MovesWhatAnUploadHasStaged(t *testing.T) {
 
 func TestDrop_OnlyWhenNothingNamesTheVolume(t *testing.T) {
 	r := newRig(t)
-	r.mustDo(r.put("/big", bodies(40*catalog.ManifestChunkExtents)...))
+	r.mustDo(r.put("/big", bodies(40*core.ManifestChunkExtents)...))
 	r.mustDo(seal(1, 1, r.ends[1]))
 	r.refuses(model.CodeConflict, dropVolume(1, 1)) // it is not retired
 	r.mustDo(retireVolume(1, 1))
@@ -191,7 +191,7 @@ func TestNamed_LooksAtABoundedNumberOfRows(t *testing.T) {
 		r.mustDo(r.put("/f"+strconv.Itoa(i), 1))
 	}
 	r.ix.visited = 0
-	_, next := r.c.Named(map[uint64]bool{1: true}, "", 10)
+	_, next := r.c.ExtentsInVolumes(map[uint64]bool{1: true}, "", 10)
 	assert.NotEmpty(t, next)
 	assert.LessOrEqual(t, r.ix.visited, 12)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -42,9 +42,9 @@ func TestBackupPin_ThatIsReleasedCountsAsExpired(t *testing.T) {
 
 func TestBackupPin_IsNotGivenIfThereAreTooMany(t *testing.T) {
 	r := backupRig(t)
-	r.load(catalog.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
+	r.load(core.MaxBackupPins, func(int) *messages.Command { return setPin(&messages.SetPin{}) })
 	assert.Zero(t, r.mustDo(setPin(&messages.SetPin{})).Id, "the backup continues without a pin")
-	assert.Len(t, r.c.Cluster().Pins, catalog.MaxBackupPins)
+	assert.Len(t, r.c.Cluster().Pins, core.MaxBackupPins)
 	r.mustDo(setPin(&messages.SetPin{Id: r.c.Cluster().Pins[0].Id}))
 }
 

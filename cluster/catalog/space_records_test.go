@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
@@ -114,10 +114,10 @@ func TestRestore_KeepsTheVolumesOfItsBackupAndOfLaterOnes(t *testing.T) {
 	}})
 	r.mustDo(r.expire(23 * time.Hour))
 	cluster := r.c.Cluster()
-	for id, held := range map[uint64]bool{1: true, next + catalog.RecoveryGap: true, cluster.NextVolume: false} {
+	for id, held := range map[uint64]bool{1: true, next + storage.RecoveryGap: true, cluster.NextVolume: false} {
 		assert.Equal(t, held, compaction.Pinned(cluster.Pins, &messages.VolumeRow{Id: id}), "volume %d", id)
 	}
-	assert.True(t, catalog.MayBeData(cluster, next+catalog.RecoveryGap), "generation 2 may have made it")
+	assert.True(t, storage.MayBeData(cluster, next+storage.RecoveryGap), "generation 2 may have made it")
 }
 
 func TestCopy_IsRefusedUnlessItsSourceHasItsContentAndTier(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -25,7 +25,7 @@ func compose(f *messages.FileAttributes, parts ...*messages.ComposePart) *messag
 }
 
 func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
-	const most = catalog.MaxInlineExtents
+	const most = core.MaxInlineExtents
 	for _, sizes := range [][]int{
 		{1}, {0}, {1, 1}, {most}, {most, 1}, {0, 3, 0}, {70}, {70, 2, 130}, {1, 200}, {64, 64}, {1, 0, 65, 1},
 	} {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -25,7 +26,7 @@ func TestUpload_StagedExtentsBecomeAFile(t *testing.T) {
 		extents, perStage int
 		manifest          bool
 	}{
-		{1, 1, false}, {catalog.MaxInlineExtents, 3, false}, {catalog.MaxInlineExtents + 1, 2, true},
+		{1, 1, false}, {core.MaxInlineExtents, 3, false}, {core.MaxInlineExtents + 1, 2, true},
 		{64, 64, true}, {65, 30, true}, {200, 7, true}, {200, 199, true},
 	} {
 		r := newRig(t)
@@ -121,13 +122,13 @@ func TestStageExtents_Refusals(t *testing.T) {
 func TestStageExtents_BoundsTheUploadsOfASession(t *testing.T) {
 	r := newRig(t)
 	r.c.Begin()
-	for seq := uint64(1); seq <= catalog.MaxUploadsPerSession; seq++ {
+	for seq := uint64(1); seq <= core.MaxUploadsPerSession; seq++ {
 		r.index++
 		_, err := r.c.Apply(r.index, as(r.session, seq, seq, stage(0, 0, nil)))
 		require.NoError(t, err)
 	}
 	r.c.End()
-	r.seq = catalog.MaxUploadsPerSession
+	r.seq = core.MaxUploadsPerSession
 	last := r.index
 	r.refuses(model.CodeOverloaded, r.inSession(stage(0, 0, nil)))
 	r.mustDo(r.inSession(abortUpload(last)))
@@ -193,9 +194,9 @@ func TestAbortUpload_FindsWhatACommandOfItsSessionBegan(t *testing.T) {
 func TestGarbage_IsReleasedInBoundedStepsByEntriesOfAnyKind(t *testing.T) {
 	const chunks, perEntry = 20, 8
 	r := newRig(t)
-	r.mustDo(r.put("/big", bodies(chunks*catalog.ManifestChunkExtents)...))
+	r.mustDo(r.put("/big", bodies(chunks*core.ManifestChunkExtents)...))
 	r.mustDo(r.put("/small", bodies(5)...))
-	small := r.volume(1).LiveBytes - chunks*catalog.ManifestChunkExtents*50
+	small := r.volume(1).LiveBytes - chunks*core.ManifestChunkExtents*50
 
 	r.mustDo(deleteFile("/big", nil))
 	bytes, files := r.used()

@@ -8,6 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -30,9 +34,9 @@ func (c *Catalog) Verify() []string {
 	a.tenants()
 	a.uploads()
 	a.sessions()
-	a.links()
+	c.state.VerifyQueues(a.problem)
 	a.caches()
-	if ours, again := c.StateHash(), a.hash.bytes(); !bytes.Equal(ours, again) {
+	if ours, again := c.StateHash(), a.hash.Bytes(); !bytes.Equal(ours, again) {
 		a.problem("the state hash is %x, and of the rows it is %x", ours, again)
 	}
 	slices.Sort(a.problems)
@@ -43,25 +47,25 @@ func (c *Catalog) Verify() []string {
 type audit struct {
 	c        *Catalog
 	problems []string
-	hash     multiset
+	hash     table.Multiset
 	tally    tally
 	live     map[uint64]int64               // bytes of the records in use, by volume
 	records  map[uint64]int64               // their number
 	usage    map[string]*messages.TenantRow // recomputed
 
-	events   uint64 // rows seen
-	record   record // of the previous reference row
-	manifest string // of the previous manifest row
+	events   uint64         // rows seen
+	record   storage.Record // of the previous reference row
+	manifest string         // of the previous manifest row
 }
 
 func (c *Catalog) auditRows(t tally) *audit {
 	a := &audit{
 		c: c, tally: t, live: map[uint64]int64{}, records: map[uint64]int64{}, usage: map[string]*messages.TenantRow{},
 	}
-	if c.halted != nil {
-		a.problem("the catalog has stopped: %v", c.halted)
+	if c.state.Halted != nil {
+		a.problem("the catalog has stopped: %v", c.state.Halted)
 	}
-	kv.Each(c.ix, "", a.row)
+	kv.Each(c.state.Index, "", a.row)
 	return a
 }
 
@@ -71,22 +75,14 @@ func (a *audit) problem(format string, args ...any) {
 	}
 }
 
-// sum returns the value for a key, and creates it if needed.
-func sum[K comparable, V any](m map[K]*V, key K) *V {
-	if m[key] == nil {
-		m[key] = new(V)
-	}
-	return m[key]
-}
-
 // extents counts the extents of a row and reports the first wrong one. held is the number of content bytes in them.
 func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 	wrong := ""
 	for i, e := range extents {
 		held += e.BodyBytes
-		a.reference(key, recordAt(e), extents[:i])
+		a.reference(key, storage.RecordAt(e), extents[:i])
 		if wrong == "" {
-			wrong = wrongExtent(a.c.volumes[e.Volume], e)
+			wrong = wrongExtent(a.c.state.VolumeByID[e.Volume], e)
 		}
 	}
 	if wrong != "" {
@@ -96,77 +92,79 @@ func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 }
 
 // reference counts a reference of a row to a record. earlier are the row's extents before it.
-func (a *audit) reference(key string, r record, earlier []*messages.Extent) {
-	if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return recordAt(e) == r }) {
-		a.tally.add(pairReference, r.key(key), 1)
+func (a *audit) reference(key string, r storage.Record, earlier []*messages.Extent) {
+	if !slices.ContainsFunc(earlier, func(e *messages.Extent) bool { return storage.RecordAt(e) == r }) {
+		a.tally.add(pairReference, r.Key(key), 1)
 	}
 }
 
 // referenceRow counts a record with the first of its reference rows, which are adjacent.
 func (a *audit) referenceRow(key string) {
 	a.tally.add(pairReference, key, -1)
-	if r, _, ok := parseReference(key); ok && r != a.record {
+	if r, _, ok := storage.ParseReference(key); ok && r != a.record {
 		a.record = r
 		a.countLive(r)
 	}
 }
 
-func (a *audit) countLive(r record) {
-	a.live[r.volume] += int64(r.bytes)
-	a.records[r.volume]++
+func (a *audit) countLive(r storage.Record) {
+	a.live[r.Volume] += int64(r.Bytes)
+	a.records[r.Volume]++
 }
 
 // wrongExtent returns what is wrong with an extent, or "".
-func wrongExtent(v *volume, e *messages.Extent) string {
+func wrongExtent(v *storage.Volume, e *messages.Extent) string {
 	if v == nil {
 		return fmt.Sprintf("volume %d, which is not there", e.Volume)
 	}
-	row, end := v.row, e.Offset+e.RecordBytes
+	row, end := v.Row, e.Offset+e.RecordBytes
 	switch {
 	case e.Generation == 0 || e.Generation > row.Generation:
 		return fmt.Sprintf("generation %d of volume %d, which is at %d", e.Generation, e.Volume, row.Generation)
 	case end > row.CommittedEnd:
 		return fmt.Sprintf("bytes up to %d of volume %d, committed up to %d", end, e.Volume, row.CommittedEnd)
-	case row.State != messages.VolumeState_OPEN && end > row.SealedEnd && ExtentState(row, e) != ExtentLost:
+	case row.State != messages.VolumeState_OPEN && end > row.SealedEnd &&
+		storage.ExtentState(row, e) != storage.ExtentLost:
 		return fmt.Sprintf("bytes beyond the sealed end %d of volume %d", row.SealedEnd, e.Volume)
 	}
 	return ""
 }
 
 func (a *audit) volumes() {
-	for id, v := range a.c.volumes {
-		if v.row.LiveBytes != a.live[id] {
-			a.problem("volume %d counts %d live bytes, and the rows name %d", id, v.row.LiveBytes, a.live[id])
+	for id, v := range a.c.state.VolumeByID {
+		if v.Row.LiveBytes != a.live[id] {
+			a.problem("volume %d counts %d live bytes, and the rows name %d", id, v.Row.LiveBytes, a.live[id])
 		}
-		if n := v.row.LiveRecords; n != a.records[id] {
+		if n := v.Row.LiveRecords; n != a.records[id] {
 			a.problem("volume %d counts %d live records, and the rows name %d", id, n, a.records[id])
 		}
-		if len(v.row.Members) == 0 && v.row.State == messages.VolumeState_OPEN {
+		if len(v.Row.Members) == 0 && v.Row.State == messages.VolumeState_OPEN {
 			a.problem("volume %d has no member", id)
 		}
-		if (v.row.RetiredAt != 0) != (v.row.State == messages.VolumeState_RETIRING) || v.row.RetiredAt > a.c.applied {
-			a.problem("volume %d is %s, and was retired at %d", id, stateName(v.row.State), v.row.RetiredAt)
+		if (v.Row.RetiredAt != 0) != (v.Row.State == messages.VolumeState_RETIRING) ||
+			v.Row.RetiredAt > a.c.state.AppliedIndex {
+			a.problem("volume %d is %s, and was retired at %d", id, storage.StateName(v.Row.State), v.Row.RetiredAt)
 		}
-		if v.row.State != messages.VolumeState_OPEN && v.row.SealedEnd < v.row.CommittedEnd && len(v.row.Lost) == 0 {
+		if v.Row.State != messages.VolumeState_OPEN && v.Row.SealedEnd < v.Row.CommittedEnd && len(v.Row.Lost) == 0 {
 			a.problem("volume %d is sealed at %d below its committed end %d, and no loss is logged", id,
-				v.row.SealedEnd, v.row.CommittedEnd)
+				v.Row.SealedEnd, v.Row.CommittedEnd)
 		}
-		if id >= a.c.cluster.GetNextVolume() {
-			a.problem("volume %d is at or above the counter %d", id, a.c.cluster.GetNextVolume())
+		if id >= a.c.state.ClusterRow.GetNextVolume() {
+			a.problem("volume %d is at or above the counter %d", id, a.c.state.ClusterRow.GetNextVolume())
 		}
 	}
 }
 
 func (a *audit) tenants() {
-	for name, t := range a.c.tenants {
-		want := sum(a.usage, name)
-		if t.row.UsedBytes != want.UsedBytes || t.row.Files != want.Files ||
-			t.row.IdempotencyKeys != want.IdempotencyKeys {
-			a.problem("tenant %q counts %d bytes, %d files, %d keys; the rows hold %d, %d, %d", name, t.row.UsedBytes,
-				t.row.Files, t.row.IdempotencyKeys, want.UsedBytes, want.Files, want.IdempotencyKeys)
+	for name, t := range a.c.state.TenantByName {
+		want := namespace.Sum(a.usage, name)
+		if t.Row.UsedBytes != want.UsedBytes || t.Row.Files != want.Files ||
+			t.Row.IdempotencyKeys != want.IdempotencyKeys {
+			a.problem("tenant %q counts %d bytes, %d files, %d keys; the rows hold %d, %d, %d", name, t.Row.UsedBytes,
+				t.Row.Files, t.Row.IdempotencyKeys, want.UsedBytes, want.Files, want.IdempotencyKeys)
 		}
-		if t.row.BatchKeys != want.BatchKeys {
-			a.problem("tenant %q counts %d batch keys; the rows hold %d", name, t.row.BatchKeys, want.BatchKeys)
+		if t.Row.BatchKeys != want.BatchKeys {
+			a.problem("tenant %q counts %d batch keys; the rows hold %d", name, t.Row.BatchKeys, want.BatchKeys)
 		}
 		delete(a.usage, name)
 	}
@@ -176,28 +174,28 @@ func (a *audit) tenants() {
 }
 
 func (a *audit) uploads() {
-	for id, u := range a.c.uploads {
-		if a.c.sessions[u.row.Session] == nil {
-			a.problem("upload %d belongs to session %d, which is not there", id, u.row.Session)
+	for id, u := range a.c.state.Uploads {
+		if a.c.state.Sessions[u.Row.Session] == nil {
+			a.problem("upload %d belongs to session %d, which is not there", id, u.Row.Session)
 		}
 	}
 }
 
 func (a *audit) sessions() {
-	for id, s := range a.c.sessions {
-		last := s.low
-		for _, k := range s.kept {
-			if k.sequence <= last {
-				a.problem("session %d keeps sequence %d behind %d", id, k.sequence, last)
+	for id, s := range a.c.state.Sessions {
+		last := s.Low
+		for _, k := range s.Kept {
+			if k.Sequence <= last {
+				a.problem("session %d keeps sequence %d behind %d", id, k.Sequence, last)
 			}
-			last = k.sequence
+			last = k.Sequence
 		}
-		row, _ := a.c.Session(id)
-		if whole := a.c.encode(withoutSentences(row)); whole != s.encoded(a.c) {
+		row, _ := a.c.state.Session(id)
+		if whole := a.c.state.Encode(withoutSentences(row)); whole != s.Encoded(a.c.state.Tables()) {
 			a.problem("session %d is not encoded as its row would be", id)
 		}
-		if len(s.kept) > MaxSessionResults {
-			a.problem("session %d keeps %d results", id, len(s.kept))
+		if len(s.Kept) > core.MaxSessionResults {
+			a.problem("session %d keeps %d results", id, len(s.Kept))
 		}
 	}
 }
@@ -212,70 +210,78 @@ func withoutSentences(row *messages.SessionRow) *messages.SessionRow {
 
 // caches checks that the cached data is what New would derive from the rows.
 func (a *audit) caches() {
-	c, fresh := a.c, NewAs(a.c.ix, a.c.knows)
-	if again := Reopen(c.ix, c.knows, c.Summary()); again.hash != fresh.hash || again.byTier != fresh.byTier ||
-		again.applied != fresh.applied || again.garbage != fresh.garbage || len(again.uploads) != len(fresh.uploads) {
+	c, fresh := a.c, NewAs(a.c.state.Index, a.c.state.Knows)
+	if again := Reopen(c.state.Index, c.state.Knows, c.Summary()); again.state.Hash != fresh.state.Hash ||
+		again.state.ByTier != fresh.state.ByTier ||
+		again.state.AppliedIndex != fresh.state.AppliedIndex || again.state.Garbage != fresh.state.Garbage ||
+		len(again.state.Uploads) != len(fresh.state.Uploads) {
 		a.problem("the catalog that is reopened from its summary differs from the one that is loaded from all rows")
 	}
-	if fresh.halted != nil {
-		a.problem("the rows cannot be loaded: %v", fresh.halted)
+	if fresh.state.Halted != nil {
+		a.problem("the rows cannot be loaded: %v", fresh.state.Halted)
 	}
-	if !proto.Equal(c.cluster, fresh.cluster) || c.applied != fresh.applied || c.garbage != fresh.garbage ||
-		c.lostAt != fresh.lostAt || c.byTier != fresh.byTier || !slices.Equal(c.order, fresh.order) {
+	if !proto.Equal(c.state.ClusterRow, fresh.state.ClusterRow) || c.state.AppliedIndex != fresh.state.AppliedIndex ||
+		c.state.Garbage != fresh.state.Garbage ||
+		c.state.LostAt != fresh.state.LostAt || c.state.ByTier != fresh.state.ByTier ||
+		!slices.Equal(c.state.VolumeIDs, fresh.state.VolumeIDs) {
 		a.problem("the cluster row, applied index, garbage count, loss index, use by tier or volume order differ " +
 			"from the rows")
 	}
-	compareCached(a, c.volumes, fresh.volumes)
-	a.volumeIndex(fresh)
-	compareCached(a, c.tenants, fresh.tenants)
-	compareCached(a, c.sessions, fresh.sessions)
-	compareCached(a, c.uploads, fresh.uploads)
-	for id, u := range fresh.uploads {
-		if have := c.uploads[id]; have == nil || have.tier != u.tier {
-			a.problem("upload %d has tier %d in its rows", id, u.tier)
+	compareCached(a, c.state.VolumeByID, fresh.state.VolumeByID)
+	if !c.state.SameVolumeIndex(fresh.state.Storage()) {
+		a.problem("the index or the totals of the volumes differ from the rows")
+	}
+	compareCached(a, c.state.TenantByName, fresh.state.TenantByName)
+	compareCached(a, c.state.Sessions, fresh.state.Sessions)
+	compareCached(a, c.state.Uploads, fresh.state.Uploads)
+	for id, u := range fresh.state.Uploads {
+		if have := c.state.Uploads[id]; have == nil || have.Tier != u.Tier {
+			a.problem("upload %d has tier %d in its rows", id, u.Tier)
 		}
 	}
-	for id, s := range fresh.sessions {
-		if have := c.sessions[id]; have == nil || have.uploads != s.uploads {
-			a.problem("session %d has %d uploads in the rows", id, s.uploads)
+	for id, s := range fresh.state.Sessions {
+		if have := c.state.Sessions[id]; have == nil || have.Uploads != s.Uploads {
+			a.problem("session %d has %d uploads in the rows", id, s.Uploads)
 		}
 	}
 	sameRules := func(x, y map[string]*messages.VersioningRow) bool {
-		return maps.EqualFunc(x, y, sameRow)
+		return maps.EqualFunc(x, y, table.SameRow)
 	}
-	if !maps.EqualFunc(c.rules, fresh.rules, sameRules) || !proto.Equal(c.expiry, fresh.expiry) {
+	if !maps.EqualFunc(c.state.Versioning, fresh.state.Versioning, sameRules) ||
+		!proto.Equal(c.state.Clock, fresh.state.Clock) {
 		a.problem("the versioning rules or the expiry clock differ from their rows")
 	}
-	sameLifecycle := func(x, y lifecycle.Rules) bool { return slices.EqualFunc(x, y, sameRow) }
-	if !maps.EqualFunc(c.lifecycle, fresh.lifecycle, sameLifecycle) || c.scans != fresh.scans {
+	sameLifecycle := func(x, y lifecycle.Rules) bool { return slices.EqualFunc(x, y, table.SameRow) }
+	if !maps.EqualFunc(c.state.Lifecycle, fresh.state.Lifecycle, sameLifecycle) || c.state.Scans != fresh.state.Scans {
 		a.problem("the lifecycle rules or the count of scans differ from their rows")
 	}
-	if !maps.Equal(c.limited, fresh.limited) {
+	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) {
 		a.problem("the tenants with a limit differ from the rows")
 	}
-	if !maps.EqualFunc(c.workers, fresh.workers, sameRow) {
+	if !maps.EqualFunc(c.state.WorkerByNode, fresh.state.WorkerByNode, table.SameRow) {
 		a.problem("the workers differ from their rows")
 	}
-	if !maps.EqualFunc(c.jobs, fresh.jobs, sameRow) {
+	if !maps.EqualFunc(c.state.JobByID, fresh.state.JobByID, table.SameRow) {
 		a.problem("the jobs differ from their rows")
 	}
-	have, _ := c.Workers()
-	if nodes, _ := fresh.Workers(); !slices.Equal(have, nodes) || !maps.Equal(c.raftIDs, fresh.raftIDs) ||
-		!maps.Equal(c.labels, fresh.labels) {
+	have, _ := c.state.Workers()
+	if nodes, _ := fresh.state.Workers(); !slices.Equal(have, nodes) ||
+		!maps.Equal(c.state.RaftIDs, fresh.state.RaftIDs) ||
+		!maps.Equal(c.state.Labels, fresh.state.Labels) {
 		a.problem("the indexes of workers differ from their rows")
 	}
 }
 
 // compareCached compares cached structs with those derived from the rows.
-func compareCached[K comparable, R cachedRow](a *audit, have, fresh map[K]R) {
+func compareCached[K comparable, R table.CachedRow](a *audit, have, fresh map[K]R) {
 	if len(have) != len(fresh) {
 		a.problem("%d structs of type %T are cached for %d rows", len(have), *new(R), len(fresh))
 	}
 	for id, r := range have {
 		other, ok := fresh[id]
-		if value, found := a.c.ix.Get(r.key()); !ok || !found || value != r.encoded(a.c) ||
-			value != other.encoded(a.c) {
-			a.problem("the struct cached for row %q differs from it", r.key())
+		if value, found := a.c.state.Value(r.Key()); !ok || !found || value != r.Encoded(a.c.state.Tables()) ||
+			value != other.Encoded(a.c.state.Tables()) {
+			a.problem("the struct cached for row %q differs from it", r.Key())
 		}
 	}
 }

@@ -3,6 +3,8 @@ package catalog
 import (
 	"maps"
 	"slices"
+
+	"tiercel/cluster/catalog/table"
 )
 
 // pairing is a kind of fact that rows state in two places. Its texts take the subject of a fact and a count.
@@ -38,7 +40,7 @@ type tally struct {
 
 // add counts a fact n times. n is positive where it is called for, and negative where it is supplied.
 func (t *tally) add(kind *pairing, subject string, n int64) {
-	hash, other := rowHash(subject, kind.missing)
+	hash, other := table.RowHash(subject, kind.missing)
 	bucket := uint16(other)
 	if t.counts == nil {
 		addOrDelete(t.sums, bucket, hash*uint64(n))

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 )
@@ -32,7 +33,7 @@ func full(t *testing.T) *rig {
 	r.mustDo(r.put("/big", bodies(70)...))
 	upload := r.mustDo(r.inSession(stage(0, 0, r.extents(1, bodies(65)...)))).Id
 	require.Equal(t, uint64(9), upload)
-	r.mustDo(r.put("/gone", bodies(20*catalog.ManifestChunkExtents)...))
+	r.mustDo(r.put("/gone", bodies(20*core.ManifestChunkExtents)...))
 	r.mustDo(deleteFile("/gone", nil))
 	require.Equal(t, 1, r.ix.count("g/"))
 	return r

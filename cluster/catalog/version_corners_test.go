@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/affected"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -57,7 +57,7 @@ func TestVersions_AChangeOfTierKeepsWhichVersionWasRestored(t *testing.T) {
 
 func TestVersioning_RulesCanStillChangeAtTheirLimit(t *testing.T) {
 	r := newRig(t)
-	r.load(catalog.MaxRulesPerTenant, func(i int) *messages.Command {
+	r.load(core.MaxRulesPerTenant, func(i int) *messages.Command {
 		return versioning(fmt.Sprint("/", i, "/"), enabled)
 	})
 	r.refuses(model.CodeConflict, versioning("/more/", enabled))

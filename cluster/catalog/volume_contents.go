@@ -3,16 +3,20 @@ package catalog
 import (
 	"strings"
 
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/table"
 	"tiercel/messages"
 )
 
-// Named walks over all files and uploads in key order, and returns their extents in any of the volumes. One call reads
-// about `rows` rows of files, manifests and uploads. next is where the following call continues, to pass as after, or
-// "" at the end.
+// ExtentsInVolumes walks over all files and uploads in key order, and returns their extents in any of the volumes. One
+// call reads about `rows` rows of files, manifests and uploads. next is where the following call continues, to pass as
+// after, or "" at the end.
 //
 // If a file is moved to a path that the walk has passed, only the next walk finds it. So a walk without results does
 // not prove that a volume is unused; only live_bytes does.
-func (c *Catalog) Named(volumes map[uint64]bool, after string, rows int) (found []*messages.NamedExtent, next string) {
+func (c *Catalog) ExtentsInVolumes(
+	volumes map[uint64]bool, after string, rows int,
+) (found []*messages.NamedExtent, next string) {
 	w := &namedWalk{c: c, volumes: volumes, room: max(rows, 2)}
 	key, chunk := parseNamed(after)
 	for w.room > 0 {
@@ -21,41 +25,41 @@ func (c *Catalog) Named(volumes map[uint64]bool, after string, rows int) (found 
 			return w.found, ""
 		}
 	}
-	return w.found, key + "\x00" + hex(uint64(chunk), 8)
+	return w.found, key + "\x00" + table.Hex(uint64(chunk), 8)
 }
 
 // parseNamed splits a position of the walk into a key and the next row of its manifest.
 func parseNamed(after string) (key string, chunk uint32) {
 	if at := len(after) - 9; at >= 0 && after[at] == 0 {
-		if n, ok := parseHex(after[at+1:], 8); ok {
+		if n, ok := table.ParseHex(after[at+1:], 8); ok {
 			return after[:at], uint32(n)
 		}
 	}
-	return prefixFile, 0
+	return table.PrefixFile, 0
 }
 
-// FilesOf returns the position of Named before the files of a tenant.
-func FilesOf(tenant string) string { return fileKey(tenant, "") + "\x00" + hex(0, 8) }
+// FilesOf returns the position of ExtentsInVolumes before the files of a tenant.
+func FilesOf(tenant string) string { return namespace.FileKey(tenant, "") + "\x00" + table.Hex(0, 8) }
 
-// Behind returns the position of Named after a version of a file.
-func Behind(f *messages.AffectedFile) string {
-	key := fileKey(f.Tenant, f.Path)
+// CursorAfter returns the position of ExtentsInVolumes after a version of a file.
+func CursorAfter(f *messages.AffectedFile) string {
+	key := namespace.FileKey(f.Tenant, f.Path)
 	if f.Old {
-		key = oldKey(f.Tenant, f.Path, f.Version)
+		key = namespace.OldKey(f.Tenant, f.Path, f.Version)
 	}
-	return key + "\x00\x00" + hex(0, 8)
+	return key + "\x00\x00" + table.Hex(0, 8)
 }
 
-// Among returns the tenant whose files a position of Named is among. ok is false at the end and among the uploads.
-// within reports whether the position is inside of a file's manifest.
+// Among returns the tenant whose files a position of ExtentsInVolumes is among. ok is false at the end and among the
+// uploads. within reports whether the position is inside of a file's manifest.
 func Among(position string) (tenant string, within, ok bool) {
 	key, chunk := parseNamed(position)
-	rest, ok := strings.CutPrefix(key, prefixFile)
+	rest, ok := strings.CutPrefix(key, table.PrefixFile)
 	tenant, _, _ = strings.Cut(rest, "\x00")
 	return tenant, chunk > 0, ok && position != ""
 }
 
-// namedWalk builds one page of Named.
+// namedWalk builds one page of ExtentsInVolumes.
 type namedWalk struct {
 	c       *Catalog
 	volumes map[uint64]bool
@@ -65,7 +69,7 @@ type namedWalk struct {
 
 // step reads rows from a key on up to one with a manifest, and then that manifest.
 func (w *namedWalk) step(key string, chunk uint32) (again string, at uint32, more bool) {
-	if w.c.halted != nil {
+	if w.c.state.Halted != nil {
 		return "", 0, false
 	}
 	owner, manifest, last := w.rows(key)
@@ -76,7 +80,7 @@ func (w *namedWalk) step(key string, chunk uint32) (again string, at uint32, mor
 		chunk = 0
 	}
 	for ; w.room > 0; chunk++ {
-		extents := w.c.chunk(manifest, chunk)
+		extents := w.c.state.Chunk(manifest, chunk)
 		w.room--
 		if extents == nil {
 			return last, 0, true
@@ -95,18 +99,18 @@ type namedOwner struct {
 // rows reads rows from a key on until one has a manifest, which the caller reads, or until the page is full. next is
 // where to continue, or "" at the end.
 func (w *namedWalk) rows(from string) (owner namedOwner, manifest uint64, next string) {
-	if strings.HasPrefix(from, prefixUpload) {
-		return w.under(prefixUpload, from)
+	if strings.HasPrefix(from, table.PrefixUpload) {
+		return w.under(table.PrefixUpload, from)
 	}
-	if owner, manifest, next = w.under(prefixFile, from); next == "" {
-		return owner, manifest, prefixUpload
+	if owner, manifest, next = w.under(table.PrefixFile, from); next == "" {
+		return owner, manifest, table.PrefixUpload
 	}
 	return owner, manifest, next
 }
 
 // under is rows for one prefix of keys.
 func (w *namedWalk) under(prefix, from string) (owner namedOwner, manifest uint64, next string) {
-	w.c.ix.Ascend(from, func(key, value string) bool {
+	w.c.state.AscendFrom(from, func(key, value string) bool {
 		rest, ok := strings.CutPrefix(key, prefix)
 		if !ok {
 			return false
@@ -120,18 +124,18 @@ func (w *namedWalk) under(prefix, from string) (owner namedOwner, manifest uint6
 		if manifest != 0 {
 			owner.key, next = key, key+"\x00"
 		}
-		return manifest == 0 && w.c.halted == nil
+		return manifest == 0 && w.c.state.Halted == nil
 	})
 	return owner, manifest, next
 }
 
 // row adds the extents of one row, or returns its manifest.
 func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest uint64) {
-	if prefix == prefixUpload {
-		id, _ := parseHex(rest, 16)
+	if prefix == table.PrefixUpload {
+		id, _ := table.ParseHex(rest, 16)
 		row := &messages.UploadRow{}
-		if u := w.c.uploads[id]; u != nil {
-			row = u.row // the index gets the newest row only at the end of a batch
+		if u := w.c.state.Uploads[id]; u != nil {
+			row = u.Row // the index gets the newest row only at the end of a batch
 		}
 		if row.Extents == 0 {
 			return owner, 0
@@ -140,10 +144,10 @@ func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest 
 		return owner, id
 	}
 	row := &messages.FileRow{}
-	if !w.c.decode(prefix+rest, value, row) {
+	if !w.c.state.Decode(prefix+rest, value, row) {
 		return owner, 0
 	}
-	tenant, path := SplitFileKey(rest)
+	tenant, path := namespace.SplitFileKey(rest)
 	owner.named = &messages.NamedExtent{Tenant: tenant, Path: path, Version: row.VersionID()}
 	w.take(owner.named, row.Extents)
 	return owner, row.Manifest

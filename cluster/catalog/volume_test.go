@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -160,12 +160,12 @@ func TestReopenVolume_LogsWhatIsMissingAndSeals(t *testing.T) {
 	require.Len(t, row.Lost, 1)
 	assert.Equal(t, r.index, row.Lost[0].LoggedAt)
 
-	for path, want := range map[string]catalog.State{
-		"/a": catalog.ExtentOK, "/b": catalog.ExtentLost, "/c": catalog.ExtentLost,
+	for path, want := range map[string]storage.Condition{
+		"/a": storage.ExtentOK, "/b": storage.ExtentLost, "/c": storage.ExtentLost,
 	} {
 		file, ok := r.c.Stat("default", path)
 		require.True(t, ok, "a lost file is still listed")
-		assert.Equal(t, want, catalog.ExtentState(row, file.Extents[0]), path)
+		assert.Equal(t, want, storage.ExtentState(row, file.Extents[0]), path)
 	}
 	bytes, _ := r.used()
 	assert.Equal(t, int64(30), bytes, "and charged")
@@ -189,16 +189,16 @@ func TestExtentState_TouchesTheRangeByAByte(t *testing.T) {
 	vol := &messages.VolumeRow{Id: 3, Lost: []*messages.LostRange{{From: 100, To: 200}}}
 	for _, c := range []struct {
 		offset, bytes uint64
-		want          catalog.State
+		want          storage.Condition
 	}{
-		{0, 100, catalog.ExtentOK}, {0, 101, catalog.ExtentLost}, {150, 10, catalog.ExtentLost},
-		{50, 500, catalog.ExtentLost}, {199, 1, catalog.ExtentLost}, {200, 50, catalog.ExtentOK},
+		{0, 100, storage.ExtentOK}, {0, 101, storage.ExtentLost}, {150, 10, storage.ExtentLost},
+		{50, 500, storage.ExtentLost}, {199, 1, storage.ExtentLost}, {200, 50, storage.ExtentOK},
 	} {
 		e := &messages.Extent{Volume: 3, Offset: c.offset, RecordBytes: c.bytes}
-		assert.Equal(t, c.want, catalog.ExtentState(vol, e), "%d+%d", c.offset, c.bytes)
+		assert.Equal(t, c.want, storage.ExtentState(vol, e), "%d+%d", c.offset, c.bytes)
 	}
-	assert.Equal(t, catalog.ExtentDropped, catalog.ExtentState(nil, &messages.Extent{Volume: 3}))
-	assert.Equal(t, catalog.ExtentDropped, catalog.ExtentState(vol, &messages.Extent{Volume: 4}))
+	assert.Equal(t, storage.ExtentDropped, storage.ExtentState(nil, &messages.Extent{Volume: 3}))
+	assert.Equal(t, storage.ExtentDropped, storage.ExtentState(vol, &messages.Extent{Volume: 4}))
 }
 
 func TestVolume_RowsGivenToReadersNeverChange(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/reads"
 	"tiercel/internal/edge/fetch"
 	"tiercel/messages"
@@ -108,7 +108,7 @@ func (c *Client) isLocal(row *messages.VolumeRow) bool {
 // isLost reports whether the catalog says that no copy of an extent exists.
 func isLost(row *messages.VolumeRow, e *messages.Extent) bool {
 	return len(row.GetLost()) > 0 &&
-		catalog.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: row.Lost}, e) == catalog.ExtentLost
+		storage.ExtentState(&messages.VolumeRow{Id: e.Volume, Lost: row.Lost}, e) == storage.ExtentLost
 }
 
 func memberNodes(row *messages.VolumeRow) (nodes []string) {

@@ -3,7 +3,7 @@ package edge
 import (
 	"context"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
 	"tiercel/messages"
@@ -43,7 +43,7 @@ func checkLost(path string, extents []*messages.Extent, volumes []*messages.Volu
 			continue
 		}
 		for _, e := range extents {
-			if e.Volume == v.Id && catalog.ExtentState(v, e) != catalog.ExtentOK {
+			if e.Volume == v.Id && storage.ExtentState(v, e) != storage.ExtentOK {
 				return model.Errorf(model.CodeCorrupt, "read",
 					"a piece of %s was lost with the only disk that held it; delete the file or store it again", path)
 			}

@@ -69,7 +69,7 @@ func countBeyond(cat *catalog.Catalog, available func(*messages.VolumeRow) uint6
 	last, next := "", ""
 	for more := len(short) > 0; more; more = next != "" {
 		var found []*messages.NamedExtent
-		found, next = cat.Named(short, next, 4096)
+		found, next = cat.ExtentsInVolumes(short, next, 4096)
 		for _, n := range found {
 			if n.Extent.Offset+n.Extent.RecordBytes <= ends[n.Extent.Volume] {
 				continue

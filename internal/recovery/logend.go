@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/logconf"
 	"tiercel/cluster/model"
 	"tiercel/cluster/upgrade"
@@ -102,7 +102,7 @@ func ReadLog(op string, fs vfs.FS, node datadir.NodeFile, readOnly bool) (_ *Log
 func newestIntact(fs vfs.FS) (_ snapshot.Meta, found bool, _ error) {
 	indexes, _ := snapshot.List(fs)
 	for _, index := range slices.Backward(indexes) {
-		var rows catalog.Hasher
+		var rows table.Hasher
 		meta, err := snapshot.Load(fs, index, rows.Add)
 		if errors.Is(err, iofs.ErrPermission) {
 			return meta, false, err

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/upgrade"
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -23,5 +24,5 @@ func TestNextGeneration_TwoRestoresOfOneBackupShareNoVersion(t *testing.T) {
 		require.NoError(t, b.nextGeneration(generation, "fork", "n-1", time.Unix(1000, 0)))
 		return b.cat.Applied()
 	}
-	assert.GreaterOrEqual(t, restored(3)-restored(2), uint64(catalog.RecoveryGap))
+	assert.GreaterOrEqual(t, restored(3)-restored(2), uint64(storage.RecoveryGap))
 }

@@ -29,7 +29,8 @@ var (
 // layers is the table. Nobody may import cmd, bench or the internal tests; see importable.
 var layers = []layer{
 	{dir: "cluster/model"},
-	{dir: "cluster/catalog", may: []string{"cluster/model", "messages", "store/kv/."}, outside: protoOnly},
+	{dir: "cluster/catalog", may: []string{"cluster/model", "cluster/catalog", "messages", "store/kv/."},
+		outside: protoOnly},
 	{dir: "cluster/logconf", may: []string{"cluster/model"},
 		outside: []string{"google.golang.org/protobuf", "go.etcd.io/raft"}},
 	{dir: "cluster/restored", may: []string{"cluster/model", "cluster/logconf", "messages"},
@@ -183,8 +184,9 @@ func (t *Tree) importProblem(f *file, l layer, target string) string {
 	if slices.ContainsFunc(allowed, func(pattern string) bool { return matches(inner, pattern) }) {
 		return ""
 	}
-	if under(f.dir, "cluster") && path.Dir(inner) == "cluster" {
-		if f.dir != "cluster/model" && strings.Contains(t.packageComment(f.dir), inner) {
+	if under(f.dir, "cluster") && under(inner, "cluster") {
+		top := path.Join(strings.Split(f.dir+"/", "/")[:2]...) // its doc.go also covers its subpackages
+		if f.dir != "cluster/model" && strings.Contains(t.packageComment(top), inner) {
 			return ""
 		}
 		return f.dir + " may import a sibling only if its doc.go mentions it: explain there why it needs " + inner

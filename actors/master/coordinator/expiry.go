@@ -7,7 +7,7 @@ import (
 	"tiercel/messages"
 )
 
-// expiry keeps the catalog's expiry clock (cluster/catalog/lifecycle_expiry.go) by this node's monotonic clock, so the
+// expiry keeps the catalog's expiry clock (cluster/catalog/core/clock.go) by this node's monotonic clock, so the
 // date plays no part, and logs an Expire when the catalog has work for it.
 type expiry struct {
 	zero    time.Time // when the expiry clock was 0, had it always run; zero: not known yet

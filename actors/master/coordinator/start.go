@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -76,7 +76,7 @@ func (c *Coordinator) logStart(ctx *runtime.Context) (busy bool) {
 		}}, func(*runtime.Context, *messages.CommitOutcome) {})
 		cmd = &messages.Command{Kind: &messages.Command_MasterStarted{
 			MasterStarted: &messages.MasterStarted{
-				Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%catalog.MaxSkip,
+				Node: node, Term: c.cfg.Term, Generation: c.Cluster.Generation, Skip: 1 + ctx.Rand()%storage.MaxSkip,
 			},
 		}}
 		cmd.GetMasterStarted().Election = c.cfg.Election

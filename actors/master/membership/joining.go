@@ -7,7 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/health"
 	"tiercel/cluster/model"
 	"tiercel/cluster/roster"
@@ -167,7 +167,7 @@ func (ms *Membership) register(ctx *runtime.Context, node string, row *messages.
 		if err != nil {
 			ctx.Log().Warn("a node was not registered", "worker", node, "error", err)
 		}
-		if dc, stays := o.Result.GetDetails()[catalog.DetailKeptDC]; stays && err == nil {
+		if dc, stays := o.Result.GetDetails()[storage.DetailKeptDC]; stays && err == nil {
 			ctx.Log().Warn("a worker came back with the label of another datacenter, which the licence does not "+
 				"allow; it stays where it was until all workers come with that label",
 				"worker", node, "dc", dc, "asked", row.Dc)

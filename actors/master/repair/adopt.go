@@ -2,7 +2,7 @@ package repair
 
 import (
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/replication"
 	"tiercel/messages"
 )
@@ -12,7 +12,7 @@ import (
 func (r *Repair) adopt(
 	ctx *runtime.Context, node string, row *messages.VolumeRow, m *messages.VolumeMember, report *messages.VolumeReport,
 ) bool {
-	if !replication.Adoptable(r.cluster(), row, m, report, !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
+	if !replication.Adoptable(r.cluster(), row, m, report, !storage.IssuedGeneration(r.cluster(), report.ReplicaGen)) {
 		return false
 	}
 	// If the volume is busy, the next sweep finds the copy again.

@@ -9,7 +9,7 @@ import (
 
 	"tiercel/actors/master/propose"
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/license"
 	"tiercel/cluster/model"
 	"tiercel/cluster/replication"
@@ -216,7 +216,7 @@ func (r *Repair) onListJobs(ctx *runtime.Context, to *actor.PID, m *messages.Lis
 	}
 	if m.Id != 0 && len(reply.Jobs) == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "list jobs",
-			"there is no job %d; the last %d that ended are kept", m.Id, catalog.MaxEndedJobs))
+			"there is no job %d; the last %d that ended are kept", m.Id, storage.MaxEndedJobs))
 	}
 	ctx.SendBulk(to, reply)
 }

@@ -7,7 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/archive"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/messages"
 )
 
@@ -35,7 +35,7 @@ func (r *Repair) adoptRecovered(
 	case report.Volume >= cluster.NextVolume || row != nil && !row.Recovered:
 		return false
 	case !r.predatesRecovery(report):
-		if row != nil || unknown || report.ReplicaGen == 0 || !catalog.MayBeData(cluster, report.Volume) {
+		if row != nil || unknown || report.ReplicaGen == 0 || !storage.MayBeData(cluster, report.Volume) {
 			return false
 		}
 		r.drop(ctx, node, report.Volume, report.ReplicaGen, false, "its volume was scanned and dropped")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
-	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/messages"
 )
 
@@ -118,12 +118,12 @@ func (r *Repair) reconcileSweep(ctx *runtime.Context, node string, s *sweep) {
 	for _, id := range slices.Sorted(maps.Keys(s.reports)) {
 		report, row := s.reports[id], r.rows[id]
 		m := row.MemberOn(node)
-		unknown := !catalog.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
+		unknown := !storage.IssuedGeneration(r.cluster(), report.ReplicaGen) &&
 			(m == nil || m.ReplicaGen != report.ReplicaGen)
 		switch {
 		case r.adoptRecovered(ctx, node, row, report, unknown):
 		case r.adopt(ctx, node, row, m, report):
-		case row == nil && catalog.MayBeData(r.cluster(), id):
+		case row == nil && storage.MayBeData(r.cluster(), id):
 			r.drop(ctx, node, id, report.ReplicaGen, true,
 				fmt.Sprintf("volume %d was never made here, as far as the catalog knows; the counter is at %d", id,
 					r.cluster().NextVolume))

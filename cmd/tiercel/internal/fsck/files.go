@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/kv"
@@ -52,7 +54,7 @@ func (c *check) checkFiles() {
 	previous := "" // tenant
 	kv.Each(c.index, filePrefix, func(key, value string) {
 		f := oneFile{row: &messages.FileRow{}}
-		f.tenant, f.path = catalog.SplitFileKey(key[len(filePrefix):])
+		f.tenant, f.path = namespace.SplitFileKey(key[len(filePrefix):])
 		if err := proto.Unmarshal([]byte(value), f.row); err != nil {
 			c.report.add(Problem{
 				Kind: KindCatalog, Tenant: f.tenant, Path: f.path, Message: "its row cannot be read: " + err.Error(),
@@ -170,10 +172,10 @@ func (r *reader) extent(sum *content, e *messages.Extent) error {
 	}
 	id := model.VolumeID(e.Volume)
 	row := c.rows[e.Volume]
-	switch state := catalog.ExtentState(row, e); {
-	case state == catalog.ExtentLost:
+	switch state := storage.ExtentState(row, e); {
+	case state == storage.ExtentLost:
 		return errLost
-	case state == catalog.ExtentDropped:
+	case state == storage.ExtentDropped:
 		return fmt.Errorf("it names volume %d, which is gone", id)
 	case !c.holdsReplica(row):
 		return errElsewhere

@@ -1,0 +1,162 @@
+package catalog
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+type (
+	command = messages.Command
+	result  = messages.CommandResult
+)
+
+// newRules returns the dispatch table. A new command needs a row here.
+func (c *Catalog) newRules() rules {
+	s, all := &c.state, rules{}
+	all.add(anyNode,
+		on((*command).GetOpenSession, s.OpenSession),
+		on((*command).GetPutFile, s.PutFile),
+		on((*command).GetCommitUpload, s.CommitUpload),
+		on((*command).GetDeleteFile, s.DeleteFile),
+		on((*command).GetMoveFile, s.MoveFile),
+		on((*command).GetComposeFile, s.ComposeFile),
+		on((*command).GetChangeVersion, s.ChangeVersion),
+		on((*command).GetChangeRelease, s.ChangeRelease),
+		on((*command).GetMoveDirectory, s.MoveDirectory),
+		on((*command).GetStageExtents, s.StageExtents),
+		on((*command).GetAbortUpload, s.AbortUpload),
+		on((*command).GetSetVersioning, s.SetVersioning),
+		on((*command).GetSetLifecycle, s.SetLifecycle),
+		on((*command).GetChangeLink, s.ChangeLink),
+	)
+	all.add(masterOnly,
+		on((*command).GetBootstrap, c.bootstrap),
+		on((*command).GetExpire, s.Expire),
+		on((*command).GetCreateVolume, s.CreateVolume),
+		on((*command).GetSealVolume, s.SealVolume),
+		on((*command).GetReopenVolume, s.ReopenVolume),
+		on((*command).GetTruncateVolume, s.TruncateVolume),
+		on((*command).GetRegisterWorker, s.RegisterWorker),
+		on((*command).GetChangeWorkerState, s.ChangeWorkerState),
+		on((*command).GetRemoveWorker, s.RemoveWorker),
+		on((*command).GetVerifyMember, anyEntry(s.VerifyMember)),
+		on((*command).GetSetStormBrake, s.SetStormBrake),
+		on((*command).GetRaiseGeneration, s.RaiseGeneration),
+		on((*command).GetChangeMembers, anyEntry(s.ChangeMembers)),
+		on((*command).GetMarkDamaged, s.MarkDamaged),
+		on((*command).GetCreateJob, s.CreateJob),
+		on((*command).GetUpdateJob, s.UpdateJob),
+		on((*command).GetChangeJobState, s.ChangeJobState),
+		on((*command).GetSetMaintenance, s.SetMaintenance),
+		on((*command).GetSetDraining, s.SetDraining),
+		on((*command).GetSetSettings, c.setSettings),
+		on((*command).GetSetTier, c.setTier),
+		on((*command).GetMasterStarted, c.masterStarted),
+		on((*command).GetCheckStateHash, c.checkStateHash),
+		on((*command).GetRetireVolume, s.RetireVolume),
+		on((*command).GetMoveRecord, anyEntry(s.MoveRecord)),
+		on((*command).GetDropVolume, anyEntry(s.DropVolume)),
+		on((*command).GetEvict, s.Evict),
+		on((*command).GetSetPin, s.SetPin),
+		on((*command).GetKeepMaster, c.keepMaster),
+		on((*command).GetRaiseVersion, c.raiseVersion),
+		on((*command).GetSetQuota, s.SetQuota),
+		on((*command).GetRemoveQuota, s.RemoveQuota),
+		on((*command).GetSetFileLimit, s.SetFileLimit),
+		on((*command).GetSetLicense, c.setLicense),
+		on((*command).GetNoteLicenseTime, c.noteLicenseTime),
+		on((*command).GetRecoverCatalog, c.recoverCatalog),
+		on((*command).GetAdoptCopy, anyEntry(s.AdoptCopy)),
+		on((*command).GetAdoptVolume, s.AdoptVolume),
+		on((*command).GetMarkScanned, anyEntry(s.MarkScanned)),
+	)
+	return all
+}
+
+// proposer says which nodes may have a command logged.
+type proposer int
+
+const (
+	masterOnly proposer = iota
+	anyNode
+)
+
+// rule applies one kind of command.
+type rule struct {
+	kind     protoreflect.MessageDescriptor
+	apply    func(core.Entry) *result
+	proposer proposer
+}
+
+type rules map[protoreflect.MessageDescriptor]rule
+
+func (all rules) add(by proposer, added ...rule) {
+	for _, r := range added {
+		r.proposer = by
+		all[r.kind] = r
+	}
+}
+
+var commandKinds = new(command).ProtoReflect().Descriptor().Oneofs().ByName("kind")
+
+// find returns the rule for a command, and whether there is one.
+func (all rules) find(cmd *command) (rule, bool) {
+	field := cmd.ProtoReflect().WhichOneof(commandKinds)
+	if field == nil {
+		return rule{}, false
+	}
+	r, found := all[field.Message()]
+	return r, found
+}
+
+func on[M proto.Message](get func(*command) M, apply func(core.Entry, M) *result) rule {
+	return rule{
+		kind:  get(nil).ProtoReflect().Descriptor(),
+		apply: func(e core.Entry) *result { return apply(e, get(e.Cmd)) },
+	}
+}
+
+// anyEntry adapts a rule that needs neither the index nor the time of its entry.
+func anyEntry[M any](apply func(M) *result) func(core.Entry, M) *result {
+	return func(_ core.Entry, m M) *result { return apply(m) }
+}
+
+// dispatch calls the rule for the command's kind.
+func (c *Catalog) dispatch(e core.Entry) *result {
+	r, found := c.rules.find(e.Cmd)
+	if !found {
+		c.state.Halt(model.CodeInternal,
+			"entry %d holds a command of kind %T that has no rule here; upgrade this node", e.Index, e.Cmd.Kind)
+		return nil
+	}
+	if _, first := e.Cmd.Kind.(*messages.Command_Bootstrap); !first && c.state.ClusterRow == nil {
+		return refusal.New("not_bootstrapped")
+	}
+	c.noteClock(e)
+	return r.apply(e)
+}
+
+// knownRules is never applied. It only says which commands exist, and who may propose them.
+var knownRules = new(Catalog).newRules()
+
+// RefuseProposal returns why the master must not log a command for another node, or "" if it may. Every voter applies
+// what is in the log, so a command of an unknown kind would stop them all. Commands for the master's own decisions are
+// accepted only from the master itself.
+func RefuseProposal(cmd *messages.Command) string {
+	switch r, found := knownRules.find(cmd); {
+	case !found:
+		return "the master knows no command of this kind; upgrade its node, or ask with one that it knows"
+	case r.proposer == masterOnly:
+		return fmt.Sprintf("a %T is the master's own to log; ask the master for what it is to do", cmd.GetKind())
+	case len(cmd.ProtoReflect().GetUnknown()) > 0: // programs of different versions would treat them differently
+		return "the command has fields that the master does not know; upgrade its node"
+	}
+	return ""
+}

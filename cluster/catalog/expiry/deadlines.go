@@ -1,0 +1,168 @@
+package expiry
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// Deadline rows order the file rows on which lifecycle rules will act, so that Expire and Evict read only rows that are
+// due. They are hints: the command that acts on a row computes its plan again. A row that must wait for something has
+// no deadline, and is scheduled again when the wait ends.
+const (
+	dueEvict  = table.PrefixDeadline + "e"
+	dueMove   = table.PrefixDeadline + "m"
+	dueRemove = table.PrefixDeadline + "r"
+	// DeadlineBytes is the length of a deadline's key before that of its file row.
+	DeadlineBytes = len(dueRemove) + 16
+)
+
+// parseDeadline returns the time and the file row of a deadline of one kind.
+func parseDeadline(key, kind string) (at uint64, owner string, ok bool) {
+	if !strings.HasPrefix(key, kind) || len(key) < DeadlineBytes {
+		return 0, "", false
+	}
+	at, ok = table.ParseHex(key[len(kind):DeadlineBytes], 16)
+	return at, key[DeadlineBytes:], ok && strings.HasPrefix(key[DeadlineBytes:], table.PrefixFile)
+}
+
+// planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
+func (c *State) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
+	if model.IsReleaseRow(path) || model.InStaging(path) && !model.InRecordsDir(path) {
+		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
+	}
+	return rules.Plan(lifecycle.File{
+		Path: path, Row: row, BornMs: int64(row.AgesFromMs), Versioned: c.RuleFor(tenant, path) != nil,
+	}, c.ClusterRow.GetSettings().GetUploadExpirySeconds())
+}
+
+// Plan returns what will be done with a row, which may be nil, as the catalog is now.
+func (c *State) Plan(tenant, path string, row *messages.FileRow) lifecycle.Plan {
+	if row == nil {
+		return lifecycle.Plan{}
+	}
+	p := c.planBy(c.Lifecycle[tenant], tenant, path, row)
+	l := c.LinkOver(tenant, path)
+	if l != nil && l.Row.Scope.TwoWay && p.Tier < row.Tier {
+		p.MoveAt, p.Tier = 0, 0 // or clusters with different rules would move the file to and fro
+	}
+	switch {
+	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil,
+		strings.HasPrefix(path, model.PartsDir) && c.Exists(namespace.FileKey(tenant, namespace.RecordOf(path))):
+		p.RemoveAt = 0
+	case l == nil || row.Old():
+	case !link.Writable(l.Row): // the source decides
+		return lifecycle.Plan{}
+	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)): // it was not sent yet
+		p.RemoveAt, p.EvictRank = 0, 0
+	}
+	return p
+}
+
+// Deadlines returns the value of the schedule row for a plan: the keys of its deadlines, without the file row's.
+func Deadlines(p lifecycle.Plan) (keys string) {
+	for i, at := range [...]uint64{p.EvictRank, p.MoveAt, p.RemoveAt} {
+		if at != 0 {
+			keys += [...]string{dueEvict, dueMove, dueRemove}[i] + table.Hex(at, 16)
+		}
+	}
+	return keys
+}
+
+// scheduled reports whether a file row may have deadlines, or need some.
+func (c *State) scheduled(tenant, path string) bool {
+	if place, _ := release.Parse(path); place.Kind == release.KindFile {
+		return false
+	}
+	return c.Scans > 0 || c.Lifecycle[tenant] != nil || model.InRecordsDir(path) || model.InStaging(path)
+}
+
+// Schedule replaces the deadlines of the file row at a key by those of its present plan.
+func (c *State) Schedule(key string) {
+	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
+	if !c.scheduled(tenant, path) {
+		return
+	}
+	have, _ := c.Value(table.PrefixSchedule + key)
+	want := Deadlines(c.Plan(tenant, path, c.FileAt(key)))
+	if have == want {
+		return
+	}
+	for ; len(have) >= DeadlineBytes; have = have[DeadlineBytes:] {
+		c.Remove(have[:DeadlineBytes] + key)
+	}
+	if want == "" {
+		c.Remove(table.PrefixSchedule + key)
+		return
+	}
+	c.Set(table.PrefixSchedule+key, want)
+	for ; want != ""; want = want[DeadlineBytes:] {
+		c.Set(want[:DeadlineBytes]+key, "")
+	}
+}
+
+// ScheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload and staged
+// files for their record, and a delete marker for the versions that it hides.
+func (c *State) ScheduleWaiting(key string) {
+	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
+	if !c.scheduled(tenant, path) {
+		return
+	}
+	if id, isRecord := strings.CutPrefix(path, model.UploadsDir); isRecord {
+		c.Reschedule(namespace.FileKey(tenant, model.PartsDir+id+"/"))
+	}
+	if staging, isRecord := strings.CutPrefix(path, model.StagingRecordsDir); isRecord {
+		c.Reschedule(namespace.FileKey(tenant, "/"+staging+"/"))
+	}
+	if prefix := namespace.OldPrefix(tenant, path); strings.HasPrefix(key, prefix) {
+		if oldest := c.lastBefore(prefix, key); oldest != "" {
+			c.Schedule(oldest)
+		}
+	}
+}
+
+// lastBefore returns the last key of the old versions of a path, or "" if there is none or it comes after `removed`.
+// The index cannot be read backwards, so it bisects the numbers at the end of the keys.
+func (c *State) lastBefore(prefix, removed string) (last string) {
+	if key, _ := c.Seek(removed); strings.HasPrefix(key, prefix) {
+		return ""
+	}
+	high, _ := table.ParseHex(removed[len(prefix):], 16)
+	for low, probe := uint64(0), uint64(0); low < high; probe = low + (high-low)/2 {
+		key, _ := c.Seek(prefix + table.Hex(probe, 16))
+		if n, ok := table.ParseHex(strings.TrimPrefix(key, prefix), 16); ok {
+			last, low = key, n+1
+		} else {
+			high = probe
+		}
+	}
+	return last
+}
+
+// scanRows continues the scans for up to `budget` rows. They take turns, so that no tenant can hold up the others.
+func (c *State) scanRows(budget int) {
+	for x := c.Clock; budget > 0 && c.Scans > 0 && c.Halted == nil; budget-- {
+		scan, next := c.Seek(max(x.Scanned+"\x00", table.PrefixScan))
+		if !strings.HasPrefix(scan, table.PrefixScan) {
+			scan, next = c.Seek(table.PrefixScan)
+		}
+		x.Scanned = scan
+		prefix := strings.TrimPrefix(scan, table.PrefixScan)
+		key, _ := c.Seek(next)
+		for ; budget > 0 && strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
+			c.Schedule(key)
+			budget--
+		}
+		if strings.HasPrefix(key, prefix) {
+			c.Set(scan, key)
+		} else if c.Remove(scan) {
+			c.Scans--
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package expiry
+
+import (
+	"slices"
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// Evict deletes the oldest files that a rule allows to evict and that have bytes on a worker in need of space.
+func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResult {
+	needs := map[string]uint64{}
+	for _, need := range evict.GetNeeds() {
+		needs[need.GetNode()] = need.GetBytes()
+	}
+	res, next := &messages.CommandResult{Version: e.Index}, max(evict.GetAfter(), dueEvict)
+	for rows := 0; ; rows++ {
+		key, _ := c.Seek(next)
+		_, owner, ok := parseDeadline(key, dueEvict)
+		if !ok {
+			break
+		}
+		if rows >= core.ExpiryRowsPerEntry || len(needs) == 0 {
+			res.Details = map[string]string{"next": key}
+			break
+		}
+		next = key + "\x00"
+		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
+		row := c.FileAt(owner)
+		rows += int(row.GetManifestExtents() / core.ManifestChunkExtents)
+		if c.keptByRelease(tenant, path, row) {
+			continue
+		}
+		if c.Plan(tenant, path, row).EvictRank != 0 && !c.keptByCopies(row) && c.relieves(e, row, needs) {
+			c.deleteByRule(e, tenant, path)
+			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
+			res.Id++
+		}
+	}
+	c.reportRemovals(e)
+	return res
+}
+
+// relieves reports whether a file has bytes on workers that need space. If so, it subtracts the bytes that its deletion
+// frees from their needs, and marks their volumes as evicted from.
+func (c *State) relieves(e core.Entry, row *messages.FileRow, needs map[string]uint64) (some bool) {
+	var freed []*messages.Extent
+	for _, x := range c.Extents(row) {
+		bytes := x.RecordBytes
+		if c.shared(row, x) {
+			bytes = 0
+		} else {
+			freed = append(freed, x)
+		}
+		for _, m := range c.VolumeByID[x.Volume].Row.Members {
+			need, short := needs[m.Node]
+			if some = some || short; need > bytes {
+				needs[m.Node] -= bytes
+			} else {
+				delete(needs, m.Node)
+			}
+		}
+	}
+	for _, x := range freed {
+		if v := c.VolumeByID[x.Volume]; some {
+			v.Row.EvictedAt = e.Index
+			c.VolumeChanged(v)
+		}
+	}
+	return some
+}
+
+// shared reports whether an extent of a file also belongs to another row.
+func (c *State) shared(row *messages.FileRow, x *messages.Extent) bool {
+	if row.Manifest != 0 && c.Sharers(row.Manifest) > 0 {
+		return true
+	}
+	prefix := storage.RecordAt(x).Key("")
+	first, _ := c.Seek(prefix)
+	second, _ := c.Seek(first + "\x00")
+	return strings.HasPrefix(second, prefix)
+}
+
+// keptByRelease reports whether a large file shares its content with another row, in a directory that has releases.
+// keptByCopies finds the releases of a small file.
+func (c *State) keptByRelease(tenant, path string, row *messages.FileRow) bool {
+	if row.GetSharedCharge() == 0 || row.Manifest == 0 || c.Sharers(row.Manifest) == 0 {
+		return false
+	}
+	for end := strings.LastIndexByte(path, '/'); end > 0; end = strings.LastIndexByte(path[:end], '/') {
+		if c.Has(namespace.FileKey(tenant, release.Store(path[:end+1]))) {
+			return true
+		}
+	}
+	return false
+}
+
+// maxCopiesChecked limits how many references to one record keptByCopies reads.
+const maxCopiesChecked = 16
+
+// keptByCopies reports whether evicting a file would free nothing, because each of its records also belongs to a file
+// that may not be evicted. A manifest does not name the files that share it, so the result is false for a large file.
+func (c *State) keptByCopies(row *messages.FileRow) bool {
+	kept := func(x *messages.Extent) bool {
+		prefix := storage.RecordAt(x).Key("")
+		for key, n := prefix, 0; n < maxCopiesChecked; n++ {
+			key, _ = c.Seek(key + "\x00")
+			owner, isFile := strings.CutPrefix(key, prefix+table.PrefixFile)
+			if !isFile {
+				break
+			}
+			if tenant, path := namespace.SplitFileKey(owner); c.Plan(tenant, path,
+				c.FileAt(table.PrefixFile+owner)).EvictRank == 0 {
+				return true
+			}
+		}
+		return false
+	}
+	return len(row.Extents) > 0 &&
+		!slices.ContainsFunc(row.Extents, func(x *messages.Extent) bool { return !kept(x) })
+}

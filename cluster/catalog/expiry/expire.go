@@ -1,0 +1,164 @@
+package expiry
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/catalog/versions"
+	"tiercel/cluster/lock"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Evictable reports whether a lifecycle rule allows to evict some file.
+func (c *State) Evictable() bool { return c.Has(dueEvict) }
+
+// ExpireAfter returns how far the expiry clock may advance before the master must log an Expire.
+func (c *State) ExpireAfter() time.Duration {
+	if c.expiryBusy() {
+		return time.Millisecond
+	}
+	x, wait := c.Clock, uint64(core.IdleStepMs)
+	if len(c.Links) > 0 || len(c.Versioning) > 0 { // tombstones age, and moments need the master's date
+		wait = core.MaxStepMs
+	}
+	// A deadline is approached in steps, or frequent failovers would postpone it for ever.
+	by := func(at uint64) {
+		left := at - min(at, x.RunningMs)
+		wait = min(wait, max(core.MinStepMs, min(left/10, core.MaxStepMs)))
+	}
+	for _, kind := range []string{dueRemove, dueMove} {
+		key, _ := c.Seek(kind + table.Hex(x.RunningMs+1, 16))
+		if at, _, ok := parseDeadline(key, kind); ok {
+			by(at)
+		}
+	}
+	for _, pin := range c.ClusterRow.GetPins() {
+		by(pin.ExpiresAtMs)
+	}
+	if !proto.Equal(x.Totals, x.Reported) {
+		by(x.ReportedMs + core.ReportEveryMs)
+	}
+	return time.Duration(wait) * time.Millisecond
+}
+
+// expiryBusy reports whether an Expire has work to do now.
+func (c *State) expiryBusy() bool {
+	key, _ := c.Seek(dueRemove)
+	at, _, _ := parseDeadline(key, dueRemove)
+	x := c.Clock
+	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked
+}
+
+// Expire does a bounded part of each kind of work that is due.
+func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult {
+	c.ClockChanged = true
+	c.scanRows(core.ExpiryRowsPerEntry)
+	c.expireRows(e)
+	c.ExpirePins()
+	c.expireLinkRows(e)
+	c.reportRemovals(e)
+	res := &messages.CommandResult{Version: e.Index}
+	if c.expiryBusy() {
+		res.Id = 1
+	}
+	return res
+}
+
+// expireRows removes files, old versions and uploads whose time has come.
+func (c *State) expireRows(e core.Entry) {
+	gaps := map[string][]*versions.Gap{}
+	for rows := 0; rows < core.ExpiryRowsPerEntry; rows++ {
+		key, _ := c.Seek(dueRemove)
+		at, owner, _ := parseDeadline(key, dueRemove)
+		if !c.Due(at) {
+			break
+		}
+		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
+		switch row := c.FileAt(owner); {
+		case !c.Due(c.Plan(tenant, path, row).RemoveAt):
+			c.Remove(key)
+			c.Schedule(owner)
+		case row.Old():
+			if c.Purge(e, tenant, path, row) != nil {
+				row.Lock = lock.Recheck(row.Lock, c.Now(e))
+				c.SetRow(owner, row)
+				continue
+			}
+			gaps[tenant] = append(gaps[tenant], versions.GapOf(path, row))
+			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
+		case model.InReleasesDir(path):
+			rows += c.expireRelease(e, tenant, path)
+		case model.InRecordsDir(path):
+			c.NoteRemoval(e, tenant)
+			c.DropRow(tenant, path, row)
+			if strings.HasPrefix(path, model.UploadsDir) {
+				c.totals().Uploads++
+			}
+		default:
+			c.deleteByRule(e, tenant, path)
+			c.totals().Expired = c.totals().Expired.Plus(1, row.SizeBytes)
+		}
+	}
+	for _, tenant := range slices.Sorted(maps.Keys(gaps)) {
+		c.AddGaps(tenant, gaps[tenant])
+	}
+}
+
+// deleteByRule deletes a current file as a client's command would, with a delete marker and a change for its link.
+func (c *State) deleteByRule(e core.Entry, tenant, path string) {
+	c.DispatchLinked(core.Entry{Index: e.Index, ByRule: true, Cmd: &messages.Command{
+		ProposedUnixMs: e.Cmd.ProposedUnixMs,
+		Kind:           &messages.Command_DeleteFile{DeleteFile: &messages.DeleteFile{Tenant: tenant, Path: path}},
+	}})
+}
+
+// expireLinkRows continues the round over the tombstones of links and the rows of removed links.
+func (c *State) expireLinkRows(e core.Entry) {
+	x := c.Clock
+	if x.Cursor == "" {
+		x.Cursor, x.Unlinked = table.PrefixLinked, false
+	}
+	for range core.ExpiryRowsPerEntry {
+		key, _ := c.Seek(x.Cursor)
+		if !strings.HasPrefix(key, table.PrefixLinked) {
+			x.Cursor = ""
+			return
+		}
+		c.ExpireLinked(e, key)
+	}
+}
+
+// totals returns the counts of what the rules have removed, for a change.
+func (c *State) totals() *messages.LifecycleTotals {
+	c.Clock.Totals, c.ClockChanged = cmp.Or(c.Clock.Totals, &messages.LifecycleTotals{}), true
+	return c.Clock.Totals
+}
+
+// reportRemovals records events for what the rules have removed since the last such events.
+func (c *State) reportRemovals(e core.Entry) {
+	x := c.Clock
+	if proto.Equal(x.Totals, x.Reported) || x.Reported != nil && x.RunningMs < x.ReportedMs+core.ReportEveryMs {
+		return
+	}
+	since := func(now, then *messages.FileCount) *messages.FileCount {
+		return now.Plus(-then.GetFiles(), -then.GetBytes())
+	}
+	expired, versions := since(x.Totals.Expired, x.Reported.GetExpired()), since(x.Totals.Versions,
+		x.Reported.GetVersions())
+	if expired.Files+versions.Files > 0 {
+		c.RecordEvent(e, messages.EventRow_FILES_EXPIRED, &core.Event{Files: expired, Number: versions.Files})
+	}
+	if evicted := since(x.Totals.Evicted, x.Reported.GetEvicted()); evicted.Files > 0 {
+		c.RecordEvent(e, messages.EventRow_FILES_EVICTED, &core.Event{Files: evicted})
+	}
+	x.Reported, x.ReportedMs, c.ClockChanged = proto.CloneOf(x.Totals), x.RunningMs, true
+}

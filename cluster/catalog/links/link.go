@@ -1,0 +1,285 @@
+package links
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/license"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+	"tiercel/store/kv"
+)
+
+// End is a cached link row: this cluster's end of a link.
+type End struct {
+	table.Marks
+	Row *messages.LinkRow
+}
+
+func (l *End) Key() string                   { return table.PrefixLink + l.Row.Scope.Name }
+func (l *End) Encoded(c *table.State) string { return c.Encode(l.Row) }
+
+// The keys of its other rows, as messages/links.proto describes them.
+func (l *End) root() string                    { return table.IDKey(table.PrefixLinked, l.Row.Scope.Id) }
+func (l *End) tombstoneKey(path string) string { return l.root() + "d" + path }
+func (l *End) PendingKey(path string) string   { return l.root() + "p" + path }
+
+func (l *End) queuePrefix(queue messages.LinkQueue) string {
+	return l.root() + "q" + table.Hex(uint64(queue), 1)
+}
+
+func (l *End) queueKey(p *messages.LinkPending) string {
+	return l.queuePrefix(p.Queue) + table.Hex(uint64(p.SinceUnixMs), 16) + table.Hex(p.FirstChange,
+		16) + table.Hex(p.Change, 16)
+}
+
+// findLink returns the first link whose scope matches, or nil.
+func (c *State) findLink(matches func(*messages.LinkScope) bool) *End {
+	for _, l := range c.Links {
+		if matches(l.Row.Scope) {
+			return l
+		}
+	}
+	return nil
+}
+
+func (c *State) linkNamed(ref *messages.LinkRef) *End {
+	return c.findLink(func(s *messages.LinkScope) bool {
+		return s.Name == ref.GetName() && (ref.Id == 0 || ref.Id == s.Id) &&
+			(ref.Tenant == "" || ref.Tenant == s.Tenant)
+	})
+}
+
+// LinkOver returns the link that replicates a path of users, or nil.
+func (c *State) LinkOver(tenant, path string) *End {
+	if len(c.Links) == 0 || model.InReleasesDir(path) || model.InStaging(path) {
+		return nil
+	}
+	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
+}
+
+func (c *State) linksOf(tenant string) (n int) {
+	for _, l := range c.Links {
+		if l.Row.Scope.Tenant == tenant {
+			n++
+		}
+	}
+	return n
+}
+
+// linkOrigin returns the origin of the changes that are made now.
+func (c *State) linkOrigin() uint64 {
+	if c.originOf != c.ClusterRow {
+		c.originOf, c.origin = c.ClusterRow, link.Origin(c.ClusterRow)
+	}
+	return c.origin
+}
+
+// maxLinkFieldBytes bounds the encoded endpoints of a link, and its report.
+const maxLinkFieldBytes = 8 << 10
+
+// ChangeLink applies a ChangeLink.
+func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.CommandResult {
+	if row := change.GetCreate(); row != nil {
+		return c.createLink(e, row)
+	}
+	l := c.linkNamed(change.GetRef())
+	switch {
+	case l == nil:
+		return refusal.New("no_link")
+	case proto.Size(change.GetDial())+proto.Size(change.GetReport()) > maxLinkFieldBytes,
+		!link.ValidTerms(change.GetMerge(), c.ClusterRow.ClusterId, l.Row.Peer):
+		return refusal.BadField("link")
+	}
+	c.Touch(l)
+	switch k := change.Kind.(type) {
+	case *messages.ChangeLink_Remove:
+		c.removeLink(l)
+		c.RecordEvent(e, messages.EventRow_LINK_REMOVED, &core.Event{Subject: l.Row.Scope.Name})
+	case *messages.ChangeLink_Merge:
+		old, writable := l.Row.Terms, link.Writable(l.Row)
+		if l.Row.Terms = link.Merge(l.Row.Terms, k.Merge); writable != link.Writable(l.Row) {
+			c.scanLinked(l)
+			c.dropAllIncomplete(l)
+		}
+		c.recordTerms(e, l.Row.Scope.Name, old, l.Row.Terms)
+	case *messages.ChangeLink_Dial:
+		l.Row.Dial = k.Dial
+	case *messages.ChangeLink_Report:
+		noteReport(l.Row.Report, k.Report, e.Cmd.ProposedUnixMs)
+		c.forgetWithdrawn(l, k.Report.GetPeer())
+		if link.Verifies(k.Report.GetWalk(), c.ClusterRow.ClusterId, c.linkOrigin()) {
+			l.Row.VerifiedOrigin = c.linkOrigin()
+		}
+		if l.Row.VerifiedOrigin == c.linkOrigin() {
+			l.Row.ReceivedUntilUnixMs = link.ReceivedUntil(l.Row.Report)
+		}
+	case *messages.ChangeLink_Offer:
+		return c.applyOffer(e, l, k.Offer.GetEntries())
+	case *messages.ChangeLink_Enqueue:
+		return c.enqueueFound(e, l, k.Enqueue.GetEntries())
+	case *messages.ChangeLink_Ack:
+		return c.applyAcks(e, l, k.Ack)
+	default:
+		return refusal.BadField("kind")
+	}
+	return &messages.CommandResult{Version: e.Index}
+}
+
+func noteReport(kept, report *messages.LinkReport, now int64) {
+	if report.GetPeer() != nil {
+		kept.Peer, kept.AtUnixMs, kept.Error = report.Peer, now, ""
+	}
+	if report.GetWalk() != nil {
+		kept.Walk = report.Walk
+	}
+	if report.GetError() != "" {
+		kept.Error = report.Error
+	}
+}
+
+// createLink adds this cluster's end of a link. An existing link keeps running after the licence expires.
+func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.CommandResult {
+	scope, own := asked.Scope, c.ClusterRow.ClusterId
+	if link.CheckScope(scope) != nil || scope.Id == 0 || !core.ValidName(asked.Peer) || asked.Peer == own ||
+		scope.Founder != own && scope.Founder != asked.Peer || proto.Size(asked.Dial) > maxLinkFieldBytes {
+		return refusal.BadField("link")
+	}
+	if d := c.Grant().Deny(license.CrossDC); d != nil {
+		return c.Unlicensed(d)
+	}
+	old := c.linkNamed(&messages.LinkRef{Name: scope.Name})
+	other := c.findLink(func(s *messages.LinkScope) bool {
+		return s.Name != scope.Name && (s.Id == scope.Id || link.Overlap(s, scope))
+	})
+	left, _ := c.Seek(table.IDKey(table.PrefixLinked, scope.Id))
+	switch {
+	case old != nil && proto.Equal(old.Row.Scope, scope):
+		return &messages.CommandResult{Version: e.Index}
+	case strings.HasPrefix(left, table.IDKey(table.PrefixLinked, scope.Id)): // its id was used before
+		return refusal.BadField("id")
+	case old != nil && (asked.Dial != nil || old.Row.Dial != nil || old.Row.Peer != asked.Peer ||
+		old.Row.Scope.Tenant != scope.Tenant ||
+		old.Row.Terms.Role.Source == own): // only a local operator can turn a source into a target
+		return refusal.New("link_exists", "link", scope.Name)
+	case other != nil:
+		return refusal.New("link_overlaps", "link", other.Row.Scope.Name)
+	case old != nil:
+		c.removeLink(old)
+	case len(c.Links) >= link.MaxLinks:
+		return refusal.New("links_full", "links", strconv.Itoa(link.MaxLinks))
+	case c.linksOf(scope.Tenant) >= link.MaxLinksPerTenant:
+		return refusal.New("tenant_links_full", "tenant", scope.Tenant, "links", strconv.Itoa(c.linksOf(scope.Tenant)))
+	}
+	l := &End{Row: &messages.LinkRow{
+		Scope: scope, Peer: asked.Peer, Dial: asked.Dial, Report: &messages.LinkReport{AtUnixMs: e.Cmd.ProposedUnixMs},
+		Terms: &messages.LinkTerms{
+			Role:     &messages.LinkRole{Epoch: 1, Source: scope.Founder},
+			Settings: &messages.LinkSettings{BytesPerSecond: asked.Terms.GetSettings().GetBytesPerSecond()},
+		},
+	}}
+	for range len(messages.LinkQueue_name) {
+		l.Row.Queues = append(l.Row.Queues, &messages.LinkBacklog{})
+	}
+	c.Links = append(c.Links, l)
+	slices.SortFunc(c.Links, func(a, b *End) int { return strings.Compare(a.Key(), b.Key()) })
+	c.Touch(l)
+	c.RecordEvent(e, messages.EventRow_LINK_ADDED, &core.Event{Subject: scope.Name})
+	return &messages.CommandResult{Version: e.Index, Created: true}
+}
+
+// removeLink removes a link's row. Its files stay, and Expire removes its other rows.
+func (c *State) removeLink(l *End) {
+	c.dropAllIncomplete(l)
+	l.Gone = true
+	c.Remove(l.Key())
+	c.Links = slices.DeleteFunc(c.Links, func(other *End) bool { return other == l })
+	c.Clock.Unlinked, c.ClockChanged = true, true
+	c.scanLinked(l)
+}
+
+// scanLinked schedules the files of a link again, because they may have waited for it.
+func (c *State) scanLinked(l *End) {
+	if tenant := l.Row.Scope.Tenant; c.Lifecycle[tenant] != nil {
+		c.Reschedule(namespace.FileKey(tenant, "/"))
+	}
+}
+
+// tombstoneSweepMs is how often the tombstones of a link are checked for their age.
+const tombstoneSweepMs = 24 * 3600 * 1000
+
+// ExpireLinked is one step of Expire among the rows of links.
+func (c *State) ExpireLinked(e core.Entry, key string) {
+	x := c.Clock
+	x.Cursor = key + "\x00"
+	l := c.findLink(func(s *messages.LinkScope) bool {
+		return strings.HasPrefix(key,
+			table.IDKey(table.PrefixLinked, s.Id))
+	})
+	if l != nil {
+		path, isTombstone := strings.CutPrefix(key, l.tombstoneKey(""))
+		if !isTombstone || x.RunningMs < l.Row.SweptMs+tombstoneSweepMs {
+			x.Cursor, _ = table.Successor(l.root())
+			return
+		}
+		if next, _ := c.Seek(x.Cursor); !strings.HasPrefix(next, l.tombstoneKey("")) {
+			l.Row.SweptMs = x.RunningMs
+			c.Touch(l)
+		}
+		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
+		if row := c.FileAt(key); !c.Older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
+			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) {
+			return
+		}
+	}
+	c.Remove(key)
+}
+
+// VerifyQueues checks that the queues of each link agree with its pending rows and its counts.
+func (c *State) VerifyQueues(problem func(format string, args ...any)) {
+	for _, l := range c.Links {
+		want, queued := proto.CloneOf(l.Row), 0
+		want.MisdatedFiles, want.Missing = 0, uint64(len(c.KeysBelow(l.missingKey(""))))
+		for _, q := range want.Queues {
+			q.Reset()
+		}
+		c.Ascend(l.root()+"q", func(string, string) bool { queued++; return true })
+		kv.Each(c.Index, l.PendingKey(""), func(key, _ string) {
+			path := key[len(l.PendingKey("")):]
+			p := c.pendingAt(l, path)
+			queued--
+			want.Queues[p.Queue].Files++
+			want.Queues[p.Queue].Bytes += p.Bytes
+			if l.misdated(p) {
+				want.MisdatedFiles++
+			}
+			if named, _ := c.Value(l.queueKey(p)); named != path || c.linkEntry(l, path).Stamp == nil {
+				problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.Row.Scope.Name)
+			}
+		})
+		if value, _ := c.Value(l.Key()); queued != 0 || value != c.Encode(want) {
+			problem("the row of link %s differs from its queues or from its cached struct", l.Row.Scope.Name)
+		}
+	}
+}
+
+// recordTerms records what new terms change about a link.
+func (c *State) recordTerms(e core.Entry, name string, old, next *messages.LinkTerms) {
+	switch was, is := old.GetSettings().GetPaused(), next.GetSettings().GetPaused(); {
+	case is && !was:
+		c.RecordEvent(e, messages.EventRow_LINK_PAUSED, &core.Event{Subject: name})
+	case was && !is:
+		c.RecordEvent(e, messages.EventRow_LINK_RESUMED, &core.Event{Subject: name})
+	}
+	if old.GetRole().GetSource() != next.GetRole().GetSource() {
+		c.RecordEvent(e, messages.EventRow_LINK_TURNED, &core.Event{Subject: name})
+	}
+}

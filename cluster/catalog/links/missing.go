@@ -1,0 +1,166 @@
+package links
+
+import (
+	"cmp"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// A path is missing from the offer of a file until that change or a newer one is applied. So a cluster can name what it
+// lacks when the other one is lost.
+
+func (l *End) missingKey(path string) string { return l.root() + "w" + path }
+
+func (l *End) incompleteKey(stored string) string { return l.root() + "x" + stored }
+
+// missingAt returns the offered entry that a path waits for, or nil.
+func (c *State) missingAt(l *End, path string) *messages.LinkEntry {
+	in := &messages.LinkEntry{}
+	if !c.Get(l.missingKey(path), in) {
+		return nil
+	}
+	return in
+}
+
+// noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
+// alone says that the offer has no other entries, so that a release was found to be incomplete.
+func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
+	old, most, row := c.missingAt(l, in.Path), uint64(link.MaxMissing), &messages.FileRow{}
+	row.SizeBytes = contentBytes(in.Path, in.Row)
+	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
+	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
+	if model.InReleasesDir(in.Path) {
+		most, row.Meta = most+model.MaxReleases, in.Row.Meta
+		outdated = outdated && !alone
+	}
+	if old == nil && l.Row.Missing >= most || outdated {
+		return
+	}
+	if stored := filesDirOf(in.Path, row); stored != "" {
+		if old != nil && filesDirOf(in.Path, old.Row) != stored {
+			c.endIncomplete(l, filesDirOf(in.Path, old.Row))
+		}
+		c.Set(l.incompleteKey(stored), in.Path)
+	}
+	if old == nil {
+		l.Row.Missing++
+		c.Touch(l)
+	}
+	c.SetRow(l.missingKey(in.Path), &messages.LinkEntry{
+		Row:     row,
+		Stamp:   &messages.LinkStamp{Epoch: in.Stamp.Epoch, TimeUs: in.Stamp.TimeUs, Origin: in.Stamp.Origin},
+		Pending: &messages.LinkPending{Change: in.Pending.GetChange()},
+	})
+}
+
+// forgetMissing ends the wait of a path for each change that done accepts.
+func (c *State) forgetMissing(l *End, path string, done func(*messages.LinkEntry) bool) {
+	if l.Row.Missing == 0 {
+		return
+	}
+	if in := c.missingAt(l, path); in != nil && done(in) {
+		c.Remove(l.missingKey(path))
+		l.Row.Missing--
+		c.Touch(l)
+		if stored := filesDirOf(path, in.Row); stored != "" {
+			c.endIncomplete(l, stored)
+		}
+	}
+}
+
+// filesDirOf returns the stored directory of the files of a release, or "" if the path is not that of its record.
+func filesDirOf(path string, record *messages.FileRow) string {
+	place, ok := release.Parse(path)
+	if !ok {
+		return ""
+	}
+	return release.FilesDir(place.Directory, release.FromRecord(place.Directory, record).GetId())
+}
+
+// endIncomplete stops accepting the files of a release.
+func (c *State) endIncomplete(l *End, stored string) {
+	c.Remove(l.incompleteKey(stored))
+	c.dropIncomplete(l, stored)
+}
+
+// dropIncomplete removes the files that have arrived of a release, unless it is complete.
+func (c *State) dropIncomplete(l *End, stored string) {
+	place, _ := release.Parse(stored)
+	if tenant := l.Row.Scope.Tenant; !c.Exists(namespace.FileKey(tenant, release.IDPath(place.Directory, place.Key))) {
+		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Id: place.Key})
+	}
+}
+
+// dropAllIncomplete removes the files of all incomplete releases. Their records stay missing.
+func (c *State) dropAllIncomplete(l *End) {
+	for _, stored := range c.KeysBelow(l.incompleteKey("")) {
+		c.dropIncomplete(l, stored)
+	}
+}
+
+// limitIncomplete notes that a file of a release was stored. After every model.MaxReleaseFiles of them it counts the
+// files of incomplete releases, and removes them all if they exceed link.MaxIncompleteFiles.
+func (c *State) limitIncomplete(l *End) {
+	key, tenant := l.root()+"n", l.Row.Scope.Tenant
+	value, _ := c.Value(key)
+	if uncounted, _ := strconv.Atoi(value); uncounted+1 < model.MaxReleaseFiles {
+		c.Set(key, strconv.Itoa(uncounted+1))
+		return
+	}
+	c.Remove(key)
+	files := 0
+	for _, stored := range c.KeysBelow(l.incompleteKey("")) {
+		if place, _ := release.Parse(stored); !c.Exists(namespace.FileKey(tenant,
+			release.IDPath(place.Directory, place.Key))) {
+			c.Ascend(namespace.FileKey(tenant, stored), func(string, string) bool { files++; return true })
+		}
+	}
+	if files > link.MaxIncompleteFiles {
+		c.dropAllIncomplete(l)
+	}
+}
+
+// ArrivesOverLink reports whether a link waits for the files of a release.
+func (c *State) ArrivesOverLink(tenant, dir, id string) bool {
+	l := c.LinkOver(tenant, dir)
+	return l != nil && c.Exists(l.incompleteKey(release.FilesDir(dir, id)))
+}
+
+// arrived ends the wait of a path that has the change with this stamp.
+func (c *State) arrived(l *End, path string, stamp *messages.LinkStamp) {
+	c.forgetMissing(l, path, func(in *messages.LinkEntry) bool { return link.Compare(in.Stamp, stamp) <= 0 })
+}
+
+// forgetWithdrawn ends the waits for changes that the other cluster no longer has in its queues, as after a restore.
+func (c *State) forgetWithdrawn(l *End, peer *messages.LinkSite) {
+	if l.Row.Missing == 0 || peer == nil || link.Backlog(peer).Files > 0 {
+		return
+	}
+	for _, path := range c.KeysBelow(l.missingKey("")) {
+		c.forgetMissing(l, path, func(in *messages.LinkEntry) bool { return in.Pending.Change <= peer.Changes })
+	}
+}
+
+// readMissing fills a page with missing paths in byte order.
+func (c *State) readMissing(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
+	limit, size := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0
+	for _, path := range c.KeysBelow(l.missingKey("")) {
+		if path <= q.After {
+			continue
+		}
+		if len(page.Entries) == limit || size >= link.MaxPageBytes {
+			page.Next = page.Entries[len(page.Entries)-1].Path
+			return
+		}
+		in := c.missingAt(l, path)
+		in.Path = path
+		page.Entries, size = append(page.Entries, in), size+proto.Size(in)
+	}
+}

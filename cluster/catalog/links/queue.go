@@ -1,0 +1,137 @@
+package links
+
+import (
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func (c *State) pendingAt(l *End, path string) *messages.LinkPending {
+	key := l.PendingKey(path)
+	value, ok := c.Value(key)
+	if !ok {
+		return nil
+	}
+	p := &messages.LinkPending{}
+	c.Decode(key, value, p)
+	return p
+}
+
+func (c *State) enqueue(l *End, path string, p *messages.LinkPending) {
+	c.SetRow(l.PendingKey(path), p)
+	c.scheduleRetention(l, path)
+	c.Set(l.queueKey(p), path)
+	l.Row.Queues[p.Queue].Files++
+	l.Row.Queues[p.Queue].Bytes += p.Bytes
+	if l.misdated(p) {
+		l.Row.MisdatedFiles++
+	} else {
+		l.Row.LatestUnixMs = max(l.Row.LatestUnixMs, p.SinceUnixMs)
+	}
+	c.Touch(l)
+}
+
+// dequeue removes and returns the pending row of a path, or nil.
+func (c *State) dequeue(l *End, path string) *messages.LinkPending {
+	p := c.pendingAt(l, path)
+	if p != nil {
+		c.Remove(l.PendingKey(path))
+		c.Remove(l.queueKey(p))
+		c.Planner.Schedule(namespace.FileKey(l.Row.Scope.Tenant, path))
+		c.scheduleRetention(l, path)
+		l.Row.Queues[p.Queue].Files--
+		l.Row.Queues[p.Queue].Bytes -= p.Bytes
+		if l.misdated(p) {
+			l.Row.MisdatedFiles--
+		}
+		c.Touch(l)
+	}
+	return p
+}
+
+// enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
+// which it was modified, in an epoch before the first, so every change since then wins against it.
+//
+// A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
+// a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
+func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) *messages.CommandResult {
+	if refused := c.checkEntries(l, found); refused != nil {
+		return refused
+	}
+	records := 0
+	for _, f := range found {
+		if place, _ := release.Parse(f.Path); place.Kind == release.KindName {
+			records++
+		}
+	}
+	if records > 1 { // each reads all files of its release
+		return refusal.BadField("entries")
+	}
+	for _, f := range found {
+		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
+			continue // it travels with its record
+		}
+		state := c.foundState(e, l, f.Path)
+		if state.Row == nil && state.Stamp == nil || model.InStaging(f.Path) {
+			continue
+		}
+		if state.Stamp == nil {
+			stamp := &messages.LinkStamp{
+				Link: l.Row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin(),
+			}
+			c.stampPath(e, l, state.Path, state.Row, stamp)
+		}
+		c.enqueueCopy(l, state.Path, state.Row, max(f.Pending.GetSinceUnixMs(), 0))
+	}
+	return &messages.CommandResult{Version: e.Index}
+}
+
+// enqueueCopy queues a stamped path for a walk. row is its file, or nil.
+func (c *State) enqueueCopy(l *End, path string, row *messages.FileRow, since int64) {
+	p := c.dequeue(l, path)
+	if p == nil {
+		p = &messages.LinkPending{
+			Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: contentBytes(path, row),
+		}
+	}
+	l.Row.Changes++
+	p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.Row.Changes
+	c.enqueue(l, path, p)
+}
+
+// applyAcks removes the paths that were sent from their queues, unless they have changed since they were read. It moves
+// the others to the queue that their ack names.
+func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messages.CommandResult {
+	for i, ack := range acks.GetAcks() {
+		if i >= link.MaxEntries || messages.LinkQueue_name[int32(ack.GetQueue())] == "" ||
+			!core.ValidText(ack.GetReason(), link.MaxReasonBytes) {
+			return refusal.BadField("acks")
+		}
+	}
+	for _, ack := range acks.GetAcks() {
+		p := c.dequeue(l, ack.GetPath())
+		switch {
+		case p == nil:
+			continue
+		case ack.Sent && p.Change == ack.Change:
+			c.queueLocks(e, l, ack.Path)
+			continue
+		case ack.Sent:
+			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {
+				p.SinceUnixMs = max(acks.ReadUnixMs, 0)
+			}
+			if link.ForLargeFiles(p.Queue) { // its new version may be small
+				p.Queue = messages.LinkQueue_LINK_FRESH
+			}
+			p.FirstChange = max(p.FirstChange, min(ack.Change+1, p.Change))
+		case p.Change == ack.Change || ack.Queue != messages.LinkQueue_LINK_HELD && p.Bytes > 0:
+			p.Queue, p.Reason = ack.Queue, ack.Reason
+		}
+		c.enqueue(l, ack.Path, p)
+	}
+	return &messages.CommandResult{Version: e.Index}
+}

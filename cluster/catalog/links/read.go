@@ -1,0 +1,192 @@
+package links
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/license"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// maxCountedConflicts bounds the work of counting the conflicts of a link.
+const maxCountedConflicts = 10_000
+
+// ReadLink answers a query about a link. now is the master's wall clock in unix milliseconds. It returns not_found if
+// there is no such link, and invalid_argument for paths outside of it.
+func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
+	site := &messages.LinkSite{
+		Cluster: c.ClusterRow.GetClusterId(), Generation: c.ClusterRow.GetGeneration(), Origin: c.linkOrigin(),
+		NowUnixMs: now, SentUntilUnixMs: now,
+	}
+	page := &messages.LinkPage{Site: site}
+	if q.GetOf() == messages.LinkQuery_NAMES {
+		page.Licensed = c.Grant().Deny(license.CrossDC) == nil
+		for _, l := range c.Links {
+			page.Names = append(page.Names, l.Row.Scope.Name)
+		}
+		return page, nil
+	}
+	l := c.linkNamed(ref)
+	if l == nil {
+		return nil, refusal.New("no_link").Err("link")
+	}
+	page.Link = proto.CloneOf(l.Row)
+	site.Queues, site.Changes = page.Link.Queues, l.Row.Changes
+	site.DamagedAt = max(c.LostAt, c.DamagedAt)
+	if site.Unverified = l.Row.VerifiedOrigin != site.Origin; site.Unverified {
+		site.ReceivedUntilUnixMs = l.Row.ReceivedUntilUnixMs
+	}
+	for queue := range site.Queues {
+		c.Ascend(l.queuePrefix(messages.LinkQueue(queue)), func(rest, _ string) bool {
+			since, _ := table.ParseHex(rest[:16], 16)
+			site.SentUntilUnixMs = min(site.SentUntilUnixMs, int64(since))
+			return false
+		})
+	}
+	if l.datesInDoubt(now) {
+		site.SentUntilUnixMs = 0
+	}
+	switch q.GetOf() {
+	case messages.LinkQuery_QUEUE:
+		c.readQueue(l, q, page)
+	case messages.LinkQuery_MISSING:
+		c.readMissing(l, q, page)
+	case messages.LinkQuery_RELEASE:
+		return page, c.readReleaseFiles(l, q, page)
+	case messages.LinkQuery_FILES:
+		c.readLinkedFiles(l, q, page)
+	case messages.LinkQuery_PATHS, messages.LinkQuery_CONTENT:
+		return page, c.readLinkedPaths(l, q, page)
+	default:
+		c.Ascend(namespace.FileKey(l.Row.Scope.Tenant, link.ConflictsDir(l.Row.Scope.Name)), func(string, string) bool {
+			site.Conflicts++
+			return site.Conflicts < maxCountedConflicts
+		})
+	}
+	return page, nil
+}
+
+// readQueue fills a page with the oldest entries of a queue.
+func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
+	prefix, after, writing := l.queuePrefix(q.Queue), q.After, c.oldestWrite(l)
+	limit, size, content := int(min(cmp.Or(q.Limit, link.MaxEntries), link.MaxEntries)), 0, uint64(0)
+	for {
+		key, path := c.Seek(prefix + after + "\x00")
+		if !strings.HasPrefix(key, prefix) {
+			return
+		}
+		if len(page.Entries) == limit || size >= link.MaxPageBytes || q.MostBytes != 0 && content >= q.MostBytes {
+			page.Next = after
+			return
+		}
+		state := link.Portable(c.linkEntry(l, path))
+		state.Pending, after = c.pendingAt(l, path), key[len(prefix):]
+		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.Row.DeletionsAfter) > writing {
+			return
+		}
+		if from := state.Pending.MovedFrom; from != "" {
+			state.MovedStamp = c.FileAt(l.tombstoneKey(from)).GetLinkStamp()
+		}
+		page.Entries = append(page.Entries, state)
+		size += proto.Size(state)
+		content += state.Pending.Bytes
+	}
+}
+
+// oldestWrite returns the first change of a file that is on its way. Later deletions wait for it: a client that stores
+// a new checkpoint and then deletes the old one must not leave the other cluster with neither. They do not wait for
+// held files, which may need the room that they free, nor for the first copy.
+func (c *State) oldestWrite(l *End) uint64 {
+	oldest := l.Row.Changes + 1
+	for _, queue := range []messages.LinkQueue{
+		messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_LARGE, messages.LinkQueue_LINK_HUGE,
+	} {
+		if key, path := c.Seek(l.queuePrefix(queue)); strings.HasPrefix(key, l.queuePrefix(queue)) {
+			oldest = min(oldest, c.pendingAt(l, path).FirstChange)
+		}
+	}
+	return oldest
+}
+
+func (c *State) readLinkedPaths(l *End, q *messages.LinkQuery, page *messages.LinkPage) error {
+	for i, path := range q.Paths {
+		if i >= link.MaxEntries || !link.Covers(l.Row.Scope, l.Row.Scope.Tenant, path) {
+			return refusal.BadField("paths").Err("link")
+		}
+		state := c.linkEntry(l, path)
+		if q.Of == messages.LinkQuery_PATHS {
+			brief(state).Pending = c.pendingAt(l, cmp.Or(c.carrierOf(l, state), path))
+		}
+		page.Entries = append(page.Entries, state)
+	}
+	return nil
+}
+
+// brief removes all but the size from the row of an entry.
+func brief(state *messages.LinkEntry) *messages.LinkEntry {
+	if state.Row != nil {
+		state.Row = &messages.FileRow{SizeBytes: state.Row.SizeBytes}
+	}
+	return state
+}
+
+// readLinkedFiles fills half a page with files, so that the differences of two such pages fit into one. Two clusters
+// get the same digest exactly if all these files are link.Equal.
+func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.LinkPage) {
+	var digest table.Multiset
+	for after, size := q.After, 0; ; {
+		path := c.nextLinkedFile(l.Row.Scope, after+"\x00")
+		if record := c.nextLinkedRecord(l.Row.Scope, after+"\x00"); record != "" {
+			path = min(cmp.Or(path, record), record)
+		}
+		if path == "" || q.Through != "" && path > q.Through {
+			break
+		}
+		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 {
+			page.Next = after
+			break
+		}
+		state := brief(c.linkEntry(l, path))
+		digest.Add(path,
+			fmt.Sprint(state.Stamp.GetTimeUs(), cmp.Or(state.Stamp.GetOrigin(), page.Site.Origin), state.Lost))
+		page.Entries, after = append(page.Entries, state), path
+		size += proto.Size(state)
+	}
+	if page.Digest = digest.Bytes(); bytes.Equal(page.Digest, q.Digest) {
+		page.Entries = nil
+	}
+}
+
+// nextLinkedFile returns the first path of a file in a scope that is at least from, or "".
+func (c *State) nextLinkedFile(scope *messages.LinkScope, from string) string {
+	for _, prefix := range scope.Prefixes {
+		for from < pastDirectory(prefix) {
+			key, _ := c.Seek(namespace.FileKey(scope.Tenant, max(from, prefix)))
+			if !strings.HasPrefix(key, namespace.FileKey(scope.Tenant, prefix)) {
+				break
+			}
+			path := key[len(namespace.FileKey(scope.Tenant, "")):]
+			dir := link.Excluded(path)
+			if before, _, _ := strings.Cut(path, "/"+model.StagingSegment+"/"); dir == "" && model.InStaging(path) {
+				dir = before + "/" + model.StagingSegment + "/"
+			}
+			if dir == "" {
+				return path
+			}
+			from = pastDirectory(dir)
+		}
+	}
+	return ""
+}
+
+// pastDirectory returns the first string after all paths in a directory that ends with "/".
+func pastDirectory(dir string) string { return dir[:len(dir)-1] + "0" }

@@ -1,0 +1,272 @@
+package links
+
+import (
+	"maps"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// receiveFile applies a write that brings a change of the other cluster. An outdated one succeeds and changes nothing.
+func (c *State) receiveFile(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
+	if model.InReleasesDir(file.Path) {
+		return c.receiveReleaseFile(e, file)
+	}
+	l := c.LinkOver(file.Tenant, file.Path)
+	if l == nil || !validStamp(l, file.LinkStamp) {
+		return refusal.New("no_link")
+	}
+	local := c.linkEntry(l, file.Path)
+	if !link.Replaces(file.LinkStamp, local) {
+		return &messages.CommandResult{Version: e.Index}
+	}
+	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{
+		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, ModifiedUnixMs: file.ModifiedUnixMs,
+	}}
+	charge := c.ChargeFor(file)
+	if e.Cmd.GetComposeFile() != nil {
+		charge = quota.Usage{Bytes: quota.ChargeMeta(file.Meta)} // its parts count already
+	}
+	if refused := c.checkRoom(l, incoming, local, charge); refused != nil {
+		return refused
+	}
+	res := c.ApplyLocal(e)
+	if res.GetCode() == "" {
+		c.received(e, l, incoming, local)
+	}
+	return res
+}
+
+// validStamp reports whether a stamp from the other cluster can be stored.
+func validStamp(l *End, s *messages.LinkStamp) bool {
+	return link.ValidStamp(s, l.Row.Scope.Id) && link.ValidActivation(s)
+}
+
+// checkRoom refuses an incoming change that does not fit the quota, together with the file that it must keep.
+func (c *State) checkRoom(
+	l *End, incoming, local *messages.LinkEntry, charge quota.Usage,
+) *messages.CommandResult {
+	if link.HasContent(local.Row, incoming) && c.changesInPlace(local.Row, incoming) {
+		return c.CheckQuota(l.Row.Scope.Tenant, charge.Minus(c.Charged(local.Row)))
+	}
+	if link.Conflicts(incoming, local) {
+		charge = charge.Plus(c.Charged(local.Row))
+	}
+	return c.CheckQuota(l.Row.Scope.Tenant, charge.Minus(c.FreedBy(l.Row.Scope.Tenant, local.Path, local.Row)))
+}
+
+// received completes an incoming change that has replaced the local state. It keeps the loser of a conflict, whose
+// manifest is still there because garbage is swept at the end of the entry. The change is not queued, so nothing goes
+// back to the cluster that it came from.
+func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEntry) {
+	if link.Conflicts(incoming, local) {
+		c.keepConflict(e, l, local.Path, local.Row)
+	}
+	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
+	c.dequeue(l, local.Path)
+	c.dropFiles(l, c.arriving(l, local.Path))
+}
+
+// keepConflict stores the file that has lost a conflict at a path.
+func (c *State) keepConflict(e core.Entry, l *End, path string, row *messages.FileRow) {
+	tenant, kept := l.Row.Scope.Tenant, link.ConflictPath(l.Row.Scope.Name, path, e.Index)
+	c.Renew(row, e.Index)
+	c.Share(row)
+	c.AddVersion(e, tenant, kept, c.FileAt(namespace.FileKey(tenant, kept)), row)
+}
+
+// checkEntries refuses entries whose paths are outside of a link, or repeat.
+func (c *State) checkEntries(l *End, entries []*messages.LinkEntry) *messages.CommandResult {
+	scope, seen := l.Row.Scope, make(map[string]bool, len(entries))
+	for i, in := range entries {
+		path := in.GetPath()
+		valid := c.CheckName(scope.Tenant, path) == nil
+		if place, ok := release.Parse(path); ok {
+			valid = place.Kind == release.KindName && validRecord(in, place) ||
+				place.Kind == release.KindFile && in.Row != nil
+		}
+		if i >= link.MaxEntries || seen[path] || !valid || !link.Covers(scope, scope.Tenant, path) {
+			return refusal.BadField("entries")
+		}
+		seen[path] = true
+	}
+	return nil
+}
+
+// applyOffer applies the changes of the other cluster that need no content from it, and says which ones do.
+func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) *messages.CommandResult {
+	if refused := c.checkEntries(l, entries); refused != nil {
+		return refused
+	}
+	for _, in := range entries {
+		if place, _ := release.Parse(in.Path); !validStamp(l, in.Stamp) ||
+			in.Row != nil && place.Kind != release.KindName &&
+				c.CheckAttributes(e, link.Attributes(l.Row.Scope.Tenant, in)) != nil {
+			return refusal.BadField("entries")
+		}
+	}
+	res := &messages.CommandResult{Version: e.Index, Verdicts: make([]byte, len(entries))}
+	moved := make([]*messages.LinkEntry, len(entries)) // read first: other entries may replace or delete them
+	for i, in := range entries {
+		if from := in.Pending.GetMovedFrom(); c.LinkOver(l.Row.Scope.Tenant, from) == l {
+			moved[i] = c.linkEntry(l, from)
+		}
+	}
+	deleted := false // an entry deletes the files of one release; the driver offers the others again
+	for i, in := range entries {
+		place, _ := release.Parse(in.Path)
+		verdict := messages.LinkVerdict_LINK_DONE
+		switch {
+		case place.Kind == release.KindFile:
+			verdict = c.applyOfferedReleaseFile(e, l, in)
+		case place.Kind == release.KindName && in.Row == nil:
+			stored := c.Exists(namespace.FileKey(l.Row.Scope.Tenant, in.Path))
+			if stored && deleted {
+				verdict = messages.LinkVerdict_LINK_INCOMPLETE
+				break
+			}
+			deleted = deleted || stored
+			verdict = c.receiveDeletedRelease(e, l, in)
+		case place.Kind == release.KindName:
+			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
+		case !model.InStaging(in.Path): // staged files are never linked
+			verdict = c.applyOffered(e, l, in, moved[i])
+		}
+		res.Verdicts[i] = byte(verdict)
+		if verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil && place.Kind != release.KindFile {
+			c.noteMissing(l, in, len(entries) == 1)
+		}
+	}
+	c.checkReleaseRoom(l, entries, res.Verdicts)
+	return res
+}
+
+// applyOffered applies one entry of an offer, if it can. moved is what its file's earlier path held before the
+// offer, or nil.
+func (c *State) applyOffered(e core.Entry, l *End, in, moved *messages.LinkEntry) messages.LinkVerdict {
+	tenant, local := l.Row.Scope.Tenant, c.linkEntry(l, in.Path)
+	if !link.Replaces(in.Stamp, local) {
+		return messages.LinkVerdict_LINK_DONE
+	}
+	if c.Newest(tenant, in.Path).GetVersion() == e.Index { // an entry gives a path one version
+		return messages.LinkVerdict_LINK_SEND
+	}
+	source := local
+	if moved != nil && !link.HasContent(local.Row, in) {
+		source = moved
+	}
+	verdict := messages.LinkVerdict_LINK_SEND
+	switch has := !source.Lost && link.HasContent(source.Row, in); {
+	case in.Row == nil, has && source.Row.Tier == in.Row.Tier:
+		verdict = messages.LinkVerdict_LINK_DONE
+	case has && source == local:
+		verdict = messages.LinkVerdict_LINK_REUSE
+	}
+	var charge quota.Usage
+	if in.Row != nil {
+		charge = c.ChargeFor(link.Attributes(tenant, in))
+	}
+	if verdict != messages.LinkVerdict_LINK_DONE {
+		return c.awaitContent(l, in, local, charge, verdict)
+	}
+	removal := &messages.LinkEntry{Path: source.Path, Stamp: in.MovedStamp}
+	moves := in.Row != nil && source != local && source.Row.Version == c.Version(tenant, source.Path, 0).GetVersion() &&
+		validStamp(l, removal.Stamp) &&
+		link.Replaces(removal.Stamp, source) && !link.Conflicts(removal, source)
+	if moves {
+		charge = charge.Minus(c.FreedBy(tenant, source.Path, source.Row))
+	}
+	if c.checkRoom(l, in, local, charge) != nil {
+		return messages.LinkVerdict_LINK_NO_QUOTA
+	}
+	if in.Row == nil {
+		// without a file, only the tombstone is left
+		c.DeleteFile(e, &messages.DeleteFile{Tenant: tenant, Path: in.Path})
+	} else {
+		file := link.Attributes(tenant, in)
+		file.Conditions = &messages.Conditions{SameContent: c.changesInPlace(local.Row, in)}
+		row := c.NewRow(e, file)
+		row.Extents, row.Manifest, row.ManifestExtents =
+			source.Row.Extents, source.Row.Manifest, source.Row.ManifestExtents
+		c.Share(row)
+		c.ReplaceFile(e, file, namespace.FileKey(tenant, in.Path), proto.CloneOf(local.Row), row)
+	}
+	c.received(e, l, in, local)
+	if moves {
+		c.applyOffered(e, l, removal, nil)
+	}
+	return messages.LinkVerdict_LINK_DONE
+}
+
+// maxWholeBytes is the size above which content always arrives in parts.
+const maxWholeBytes = 4 << 20
+
+// awaitContent returns the verdict if the quota has room for a file that must be sent. Its parts count in addition to
+// the file they replace. The parts of a file that cannot fit are dropped, so they do not block other files.
+func (c *State) awaitContent(
+	l *End, in, local *messages.LinkEntry, charge quota.Usage, verdict messages.LinkVerdict,
+) messages.LinkVerdict {
+	parts := c.arriving(l, in.Path)
+	for _, part := range parts {
+		charge = charge.Minus(quota.Charged(part.Row))
+	}
+	inParts := len(parts) > 0 || in.Row.SizeBytes > maxWholeBytes
+	if len(parts) > model.MaxListLimit || // not all of them were counted
+		c.checkRoom(l, in, local, charge) == nil && (!inParts || c.CheckQuota(l.Row.Scope.Tenant, charge) == nil) {
+		return verdict
+	}
+	c.dropFiles(l, parts)
+	return messages.LinkVerdict_LINK_NO_QUOTA
+}
+
+// arriving returns the first page of the parts in which a path is arriving, and their record, or nothing. Further parts
+// expire once the record is gone.
+func (c *State) arriving(l *End, path string) []*messages.ListedFile {
+	tenant, id := l.Row.Scope.Tenant, link.UploadID(path)
+	record := c.FileAt(namespace.FileKey(tenant, model.UploadsDir+id))
+	if record == nil {
+		return nil
+	}
+	parts, _, _ := c.List(tenant, model.PartsDir+id+"/", "", "", model.MaxListLimit)
+	return append(parts, &messages.ListedFile{Path: model.UploadsDir + id, Row: record})
+}
+
+// orphanPart reports whether a write, which may be nil, stores a part for a link's upload that has ended.
+func (c *State) orphanPart(file *messages.FileAttributes) bool {
+	return strings.HasPrefix(file.GetPath(), model.PartsDir+link.UploadPrefix) &&
+		!c.Exists(namespace.FileKey(file.Tenant, namespace.RecordOf(file.Path)))
+}
+
+func (c *State) dropFiles(l *End, files []*messages.ListedFile) {
+	for _, f := range files {
+		c.DropRow(l.Row.Scope.Tenant, f.Path, f.Row)
+	}
+}
+
+// changesInPlace reports whether a file from a link replaces a local one, which may be nil, without a new version. Of a
+// locked version a link may change only what a client may: tags and ACL. Other metadata can be needed to read the
+// content, such as its encoding or a wrapped key.
+func (c *State) changesInPlace(local *messages.FileRow, in *messages.LinkEntry) bool {
+	if !link.SameVersion(local, in.Stamp, in.Row.ModifiedUnixMs) {
+		return false
+	}
+	return local.Lock == nil ||
+		local.ContentType == in.Row.ContentType && maps.Equal(fixedMeta(local), fixedMeta(in.Row))
+}
+
+// fixedMeta returns the metadata that never changes within a version.
+func fixedMeta(row *messages.FileRow) map[string]string {
+	meta := maps.Clone(row.Meta)
+	delete(meta, model.MetaTags)
+	delete(meta, model.MetaACL)
+	return meta
+}

@@ -1,0 +1,126 @@
+package links
+
+import (
+	"maps"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// wantsReleaseFile reports whether an incoming file belongs to a missing release, and is not stored or must be
+// repaired.
+func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
+	place, _ := release.Parse(in.Path)
+	if place.Kind != release.KindFile || in.Row == nil || release.IsMarker(in.Path) || model.InStaging(in.Path) ||
+		!c.Exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) {
+		return false
+	}
+	if c.Exists(namespace.FileKey(l.Row.Scope.Tenant, release.IDPath(place.Directory, place.Key))) {
+		return local.Lost && link.HasContent(local.Row, in)
+	}
+	return local.Lost || !link.HasContent(local.Row, in)
+}
+
+// releaseContent combines the names of the content of a release's stored files. Two releases may have the same id and
+// other content, because checksums do not identify it.
+func (c *State) releaseContent(tenant string, r *messages.Release) (sum uint64) {
+	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	for _, f := range stored.Files {
+		sum = table.Scramble(sum + f.Row.LinkStamp.GetContent())
+	}
+	return sum
+}
+
+// maxSearchedReleases limits the releases in which an offered file is looked for.
+const maxSearchedReleases = 16
+
+// applyOfferedReleaseFile stores a file of a release if the directory or one of its releases has the same file.
+func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkEntry) messages.LinkVerdict {
+	place, _ := release.Parse(in.Path)
+	tenant, local := l.Row.Scope.Tenant, c.linkEntry(l, in.Path)
+	if !c.wantsReleaseFile(l, in, local) {
+		return messages.LinkVerdict_LINK_DONE
+	}
+	paths := []string{place.Directory + place.Relative}
+	c.Ascend(namespace.FileKey(tenant, release.IDPath(place.Directory, "")), func(id, _ string) bool {
+		paths = append(paths, release.FilesDir(place.Directory, id)+place.Relative)
+		return len(paths) <= maxSearchedReleases
+	})
+	for _, path := range paths {
+		same := c.FileAt(namespace.FileKey(tenant, path))
+		if !link.HasContent(same, in) || same.Tier != in.Row.Tier || same.ContentType != in.Row.ContentType ||
+			!maps.Equal(same.Meta, in.Row.Meta) || c.Unreadable(same) {
+			continue
+		}
+		if c.CheckQuota(tenant, quota.Usage{Bytes: quota.ChargeSharedMeta(same.Meta), Files: 1}) != nil {
+			return messages.LinkVerdict_LINK_NO_QUOTA
+		}
+		if c.ShareCharge(e, tenant, same) {
+			c.SetRow(namespace.FileKey(tenant, path), same)
+		}
+		row := c.SharedCopy(e, same)
+		row.LinkStamp, row.ModifiedUnixMs = in.Stamp, in.Row.ModifiedUnixMs
+		c.AddVersion(e, tenant, in.Path, local.Row, row)
+		c.limitIncomplete(l)
+		return messages.LinkVerdict_LINK_DONE
+	}
+	local.Stamp = in.Stamp // a repair is no conflict
+	return c.awaitContent(l, in, local, c.ChargeFor(link.Attributes(tenant, in)), messages.LinkVerdict_LINK_SEND)
+}
+
+// receiveReleaseFile is receiveFile for a file of a release.
+func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
+	place, _ := release.Parse(file.Path)
+	l := c.LinkOver(file.Tenant, place.Directory)
+	if l == nil || !validStamp(l, file.LinkStamp) {
+		return refusal.New("no_link")
+	}
+	in := &messages.LinkEntry{
+		Path: file.Path, Stamp: file.LinkStamp, Row: &messages.FileRow{SizeBytes: file.SizeBytes, Crc32C: file.Crc32C},
+	}
+	res := &messages.CommandResult{Version: e.Index}
+	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
+		if res = c.ApplyLocal(e); res.GetCode() == "" {
+			c.limitIncomplete(l)
+		}
+	}
+	if res.GetCode() == "" {
+		c.dropFiles(l, c.arriving(l, file.Path))
+	}
+	return res
+}
+
+// checkReleaseRoom changes the verdicts on offered files of a release that do not fit the quota together. It drops the
+// files that have arrived, so that incomplete releases do not take the room from each other.
+func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts []byte) {
+	tenant, stored, fits := l.Row.Scope.Tenant, "", true
+	var more quota.Usage
+	var wanted []int
+	for i, in := range entries {
+		place, _ := release.Parse(in.Path)
+		if verdict := messages.LinkVerdict(verdicts[i]); place.Kind == release.KindFile &&
+			verdict != messages.LinkVerdict_LINK_DONE {
+			stored, wanted = release.FilesDir(place.Directory, place.Key), append(wanted, i)
+			fits = fits && verdict != messages.LinkVerdict_LINK_NO_QUOTA
+			more = more.Plus(c.ChargeFor(link.Attributes(tenant, in)))
+			for _, part := range c.arriving(l, in.Path) {
+				more = more.Minus(quota.Charged(part.Row))
+			}
+		}
+	}
+	if stored == "" || fits && c.CheckQuota(tenant, more) == nil {
+		return
+	}
+	c.dropIncomplete(l, stored)
+	for _, i := range wanted {
+		c.dropFiles(l, c.arriving(l, entries[i].Path))
+		verdicts[i] = byte(messages.LinkVerdict_LINK_NO_QUOTA)
+	}
+}

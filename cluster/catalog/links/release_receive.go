@@ -1,0 +1,229 @@
+package links
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// validRecord reports whether the offer of a record, or of its deletion, is well-formed.
+func validRecord(in *messages.LinkEntry, place release.Place) bool {
+	r := release.FromRecord(place.Directory, in.Row)
+	return model.CheckReleaseDirectory(place.Directory) == nil && model.CheckReleaseName(place.Key) == nil &&
+		in.Path == release.NamePath(place.Directory, place.Key) &&
+		(r == nil || r.Name == place.Key && model.IsReleaseID(r.Id) && namespace.ValidMeta(in.Row.Meta))
+}
+
+// receiveRecord applies the record of a release if all its files are there. It activates the release unless the
+// directory has had a newer activation. alone says that the offer has no other entries: a log entry gives a path only
+// one version.
+func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alone bool) messages.LinkVerdict {
+	place, _ := release.Parse(in.Path)
+	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
+	if link.Compare(in.Stamp, local.Stamp) < 0 {
+		return messages.LinkVerdict_LINK_DONE
+	}
+	if !alone {
+		return messages.LinkVerdict_LINK_INCOMPLETE
+	}
+	r := release.FromRecord(dir, in.Row)
+	files, complete := c.completeFiles(tenant, r)
+	if complete && link.Replaces(in.Stamp, local) && c.releaseContent(tenant, r) != in.Stamp.Content {
+		return c.makeWayFor(e, l, in, local, r)
+	}
+	if !complete {
+		return messages.LinkVerdict_LINK_INCOMPLETE
+	}
+	activation, old := in.Stamp.Activation, c.FindRelease(tenant, dir, r.Name)
+	activates := activation != nil && link.Compare(activation, c.floorAt(l, dir)) >= 0
+	var change releases.ContentChange
+	var losers []*messages.ListedFile
+	var refused *messages.CommandResult
+	if activates {
+		change, losers, refused = c.planActivation(l, dir, files, activation)
+	}
+	replaces := old != nil && old.Id != r.Id
+	if replaces && link.MayHaveMissed(l.Row, in.Stamp, local.Stamp) {
+		losers = append(losers, c.losingFiles(tenant, old)...)
+	}
+	if old == nil {
+		change.Rows += 3 // the record, the id row, and the row that names the current release
+	}
+	if refused != nil || !c.roomForLosers(tenant, losers, quota.Usage{Bytes: change.Bytes, Files: change.Rows}) ||
+		old == nil && len(c.KeysBelow(namespace.FileKey(tenant, release.NamePath(dir, "")))) >= model.MaxReleases {
+		return messages.LinkVerdict_LINK_NO_QUOTA
+	}
+	c.keepLosers(e, l, losers)
+	if replaces {
+		if old.Current && !activates {
+			c.requestWalk(l)
+		}
+		c.DeleteRelease(e, tenant, old)
+	}
+	c.StoreRecord(e, tenant, r)
+	c.stampPath(e, l, in.Path, c.FileAt(namespace.FileKey(tenant, in.Path)), proto.CloneOf(in.Stamp))
+	c.dequeue(l, in.Path)
+	if activates {
+		c.applyActivation(e, l, r, change, activation)
+	}
+	c.NoteRemoval(e, tenant)
+	return messages.LinkVerdict_LINK_DONE
+}
+
+// makeWayFor removes a release that has the id of an incoming one and other content, because their files have the same
+// stored paths. The plain files stay until the incoming release is complete.
+func (c *State) makeWayFor(
+	e core.Entry, l *End, in, local *messages.LinkEntry, r *messages.Release,
+) messages.LinkVerdict {
+	tenant := l.Row.Scope.Tenant
+	old := c.FindRelease(tenant, r.Directory, r.Name)
+	if old.GetId() != r.Id {
+		c.dropIncomplete(l, release.FilesDir(r.Directory, r.Id))
+		return messages.LinkVerdict_LINK_INCOMPLETE
+	}
+	if link.MayHaveMissed(l.Row, in.Stamp, local.Stamp) {
+		losers := c.losingFiles(tenant, old)
+		if !c.roomForLosers(tenant, losers, quota.Usage{}) {
+			return messages.LinkVerdict_LINK_NO_QUOTA
+		}
+		c.keepLosers(e, l, losers)
+	}
+	c.DeleteRelease(e, tenant, old)
+	c.dequeue(l, in.Path)
+	c.NoteRemoval(e, tenant)
+	return messages.LinkVerdict_LINK_INCOMPLETE
+}
+
+// completeFiles returns the stored files of a release, and reports whether they are all of them, and readable.
+func (c *State) completeFiles(tenant string, r *messages.Release) ([]*messages.ListedFile, bool) {
+	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	found := release.Describe(r.Directory, r.Name, stored.Files)
+	return stored.Files, found.Id == r.Id && found.Digest == r.Digest && found.Files == r.Files && r.Files > 0 &&
+		found.SizeBytes == r.SizeBytes &&
+		!slices.ContainsFunc(stored.Files, func(f *messages.ListedFile) bool { return c.Unreadable(f.Row) })
+}
+
+// planActivation is PlanContent for the paths that have no newer change. It also returns the plain files that the
+// activation replaces and may not have known.
+func (c *State) planActivation(
+	l *End, dir string, files []*messages.ListedFile, activation *messages.LinkStamp,
+) (change releases.ContentChange, losers []*messages.ListedFile, refused *messages.CommandResult) {
+	tenant := l.Row.Scope.Tenant
+	all, refused := c.PlanContent(tenant, dir, files)
+	change.Dir = dir
+	replaced := func(path string, unchanged bool) (*messages.LinkEntry, bool) {
+		local := c.linkEntry(l, dir+path)
+		if !link.Replaces(activation, local) {
+			return nil, false
+		}
+		if local.Row != nil && !unchanged && !local.Stamp.GetPublished() &&
+			link.MayHaveMissed(l.Row, activation, local.Stamp) {
+			losers = append(losers, &messages.ListedFile{Path: local.Path, Row: local.Row})
+		}
+		return local, true
+	}
+	for _, f := range all.Files {
+		if local, ok := replaced(f.Path, f.Unchanged); ok {
+			if f.Unchanged = f.Unchanged && !local.Lost; !f.Unchanged {
+				change.Rows += 1 - c.FreedBy(tenant, local.Path, f.Plain).Files
+				change.Bytes += quota.ChargeSharedMeta(f.Row.Meta)
+			}
+			change.Files = append(change.Files, f)
+		}
+	}
+	for _, f := range all.Removed {
+		if _, ok := replaced(f.Path, false); ok {
+			change.Removed = append(change.Removed, f)
+			change.Rows += c.RowsToRemove(tenant, dir+f.Path, f.Row)
+		}
+	}
+	return change, losers, refused
+}
+
+// applyActivation carries out the plan of an activation of the other cluster.
+func (c *State) applyActivation(
+	e core.Entry, l *End, r *messages.Release, change releases.ContentChange, activation *messages.LinkStamp,
+) {
+	tenant := l.Row.Scope.Tenant
+	var files []*messages.ListedFile
+	for _, f := range change.Files {
+		if c.ShareCharge(e, tenant, f.Row) {
+			c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Id)+f.Path), f.Row)
+		}
+		files = append(files, &messages.ListedFile{Path: f.Path, Row: f.Row})
+	}
+	c.ReplaceContent(e, tenant, change)
+	for _, f := range change.Removed {
+		c.dequeue(l, r.Directory+f.Path)
+	}
+	c.stampDirectory(l, r.Directory, files, activation)
+	c.SetCurrent(e, tenant, r.Directory, r.Name)
+}
+
+// receiveDeletedRelease applies the deletion of a release. The current one stays until its successor has arrived.
+func (c *State) receiveDeletedRelease(e core.Entry, l *End, in *messages.LinkEntry) messages.LinkVerdict {
+	place, _ := release.Parse(in.Path)
+	tenant, dir, local := l.Row.Scope.Tenant, place.Directory, c.linkEntry(l, in.Path)
+	r, floor := c.FindRelease(tenant, dir, place.Key), c.floorAt(l, dir)
+	newer, order := link.Replaces(in.Stamp, local), link.Compare(in.Stamp.Activation, floor)
+	endsCurrent := r.GetCurrent() || local.Stamp.GetWasCurrent() && link.Compare(local.Stamp.Activation, floor) == 0
+	if newer && r.GetCurrent() && !in.Stamp.WasCurrent && order > 0 {
+		return messages.LinkVerdict_LINK_CURRENT
+	}
+	if newer && r != nil {
+		var losers []*messages.ListedFile
+		if !link.Knew(in.Stamp, local.Stamp) {
+			losers = c.losingFiles(tenant, r)
+		}
+		if !c.roomForLosers(tenant, losers, quota.Usage{}) {
+			return messages.LinkVerdict_LINK_NO_QUOTA
+		}
+		c.keepLosers(e, l, losers)
+		c.DeleteRelease(e, tenant, r)
+		c.NoteRemoval(e, tenant)
+	}
+	if newer {
+		c.noteStamp(l, in.Path, in.Stamp, true)
+		c.dequeue(l, in.Path)
+	}
+	switch {
+	case in.Stamp.WasCurrent && in.Stamp.Activation != nil && order >= 0:
+		c.SetRow(l.floorKey(dir), in.Stamp.Activation)
+		c.SetCurrent(e, tenant, dir, "")
+	case newer && endsCurrent && floor != nil: // the other cluster did not know that it was current
+		c.noteDeletedRelease(e, l, in.Path, in.Stamp, true)
+	}
+	return messages.LinkVerdict_LINK_DONE
+}
+
+// losingFiles returns the files of a release that has lost a conflict, at the paths of its name.
+func (c *State) losingFiles(tenant string, r *messages.Release) []*messages.ListedFile {
+	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	for _, f := range stored.Files {
+		f.Path = r.Directory + "@" + r.Name + "/" + f.Path
+	}
+	return stored.Files
+}
+
+// roomForLosers reports whether the quota has room for copies of files, and for more.
+func (c *State) roomForLosers(tenant string, losers []*messages.ListedFile, more quota.Usage) bool {
+	for _, f := range losers {
+		more = more.Plus(quota.Charged(f.Row))
+	}
+	return c.CheckQuota(tenant, more) == nil
+}
+
+func (c *State) keepLosers(e core.Entry, l *End, losers []*messages.ListedFile) {
+	for _, f := range losers {
+		c.keepConflict(e, l, f.Path, f.Row)
+	}
+}

@@ -1,0 +1,317 @@
+package namespace
+
+import (
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// PutFile stores a file whose content is durable, and replaces the present file at its path.
+func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandResult {
+	file := put.GetFile()
+	if refused := c.CheckAttributes(e, file); refused != nil {
+		return refused
+	}
+	if known := c.Repeated(e, file); known != nil {
+		return known
+	}
+	if put.FoundFor != nil {
+		return c.putFound(e, put)
+	}
+	key := FileKey(file.Tenant, file.Path)
+	old := c.FileAt(key)
+	if put.Shares != nil {
+		return c.putShared(e, put, old)
+	}
+	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
+		return refused
+	}
+	held, refused := c.CheckExtents(put.Extents, file.Tier)
+	if refused != nil {
+		return refused
+	}
+	if held != file.SizeBytes {
+		return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
+			refusal.Decimal(held))
+	}
+	row := c.NewRow(e, file)
+	if len(put.Extents) <= core.MaxInlineExtents {
+		row.Extents = put.Extents
+	} else {
+		row.Manifest, row.ManifestExtents = e.Index, uint64(len(put.Extents))
+		c.WriteManifest(e.Index, 0, put.Extents)
+	}
+	return c.ReplaceFile(e, file, key, old, row)
+}
+
+// putShared stores a copy that refers to the records of its source. A staged copy of a published file also shares
+// its charge.
+func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.FileRow) *messages.CommandResult {
+	file := put.File
+	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
+	charge, saved := uint64(0), quota.Usage{}
+	if model.InStaging(file.Path) && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
+		charge, saved.Bytes = source.SharedCharge, quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes)
+	}
+	if refused := c.CheckReplace(file, old, saved); refused != nil {
+		return refused
+	}
+	switch {
+	case source == nil || source.DeleteMarker || source.Tier != file.Tier || source.SizeBytes != file.SizeBytes ||
+		source.Crc32C != file.Crc32C:
+		return refusal.New("source_changed", "current_version", refusal.Decimal(source.GetVersion()))
+	case len(put.Extents) > 0:
+		return refusal.BadField("extents")
+	}
+	row := c.NewRow(e, file)
+	row.Extents, row.Manifest, row.ManifestExtents = source.Extents, source.Manifest, source.ManifestExtents
+	row.SharedCharge = charge
+	c.Share(row)
+	return c.ReplaceFile(e, file, FileKey(file.Tenant, file.Path), old, row)
+}
+
+// DeleteFile removes a file and releases its extents.
+func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.CommandResult {
+	if refused := c.CheckName(del.GetTenant(), del.GetPath()); refused != nil {
+		return refused
+	}
+	key := FileKey(del.Tenant, del.Path)
+	old := c.FileAt(key)
+	if refused := checkConditions(del.Conditions, old); refused != nil {
+		return refused
+	}
+	if c.RuleFor(del.Tenant, del.Path) != nil && (old != nil || del.Conditions.GetMarkMissing()) {
+		if old == nil { // a file can always be deleted, but other markers could be added without end
+			if refused := c.CheckQuota(del.Tenant, quota.Usage{Files: 1}); refused != nil {
+				return refused
+			}
+		}
+		return c.MarkDeleted(e, del.Tenant, del.Path, old)
+	}
+	if old == nil {
+		return refusal.New("no_file")
+	}
+	c.Remove(key)
+	c.NoteRemoval(e, del.Tenant)
+	c.releaseFile(old)
+	c.Charge(del.Tenant, nil, old)
+	return &messages.CommandResult{Version: e.Index, Tier: old.Tier}
+}
+
+// NoteRemoval records that a file was deleted or renamed.
+func (c *State) NoteRemoval(e core.Entry, tenant string) {
+	if tenant != model.SystemTenant {
+		c.LastRemoval = e.Index
+	}
+}
+
+// MoveFile changes the path of a file. It keeps its content, tier and times, and gets a new version.
+func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.CommandResult {
+	if refused := c.CheckName(move.GetTenant(), move.GetFrom()); refused != nil {
+		return refused
+	}
+	if refused := c.CheckName(move.Tenant, move.To); refused != nil {
+		return refused
+	}
+	if move.From == move.To {
+		return refusal.New("same_path")
+	}
+	from, to := FileKey(move.Tenant, move.From), FileKey(move.Tenant, move.To)
+	row := c.FileAt(from)
+	if row == nil {
+		return refusal.New("no_file")
+	}
+	old := c.FileAt(to)
+	if old != nil && !move.Overwrite {
+		return refusal.New("target_exists", "current_version", refusal.Decimal(old.Version))
+	}
+	if refused := c.CheckQuota(move.Tenant, c.ChargeForMove(move, row, old)); refused != nil {
+		return refused
+	}
+	return c.Relocate(e, move, row, old)
+}
+
+// Relocate carries out a checked move of row onto old, which may be nil.
+func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messages.FileRow) *messages.CommandResult {
+	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
+		return c.moveVersioned(e, move, row, old)
+	}
+	c.Renew(row, e.Index)
+	c.Remove(FileKey(move.Tenant, move.From))
+	c.NoteRemoval(e, move.Tenant)
+	c.SetRow(FileKey(move.Tenant, move.To), row)
+	if old != nil {
+		c.releaseFile(old)
+		c.Charge(move.Tenant, nil, old)
+	}
+	return FileResult(row, old)
+}
+
+// CheckReplace checks the conditions and the quota of a write that replaces old. freed is what the command frees by
+// removing other files.
+func (c *State) CheckReplace(
+	file *messages.FileAttributes, old *messages.FileRow, freed quota.Usage,
+) *messages.CommandResult {
+	if refused := checkConditions(file.Conditions, old); refused != nil {
+		return refused
+	}
+	if refused := c.checkSource(file); refused != nil {
+		return refused
+	}
+	if refused := c.Planner.CheckDueMove(file, old); refused != nil {
+		return refused
+	}
+	if refused := c.checkRequestedTier(file); refused != nil {
+		return refused
+	}
+	if file.Lock != nil && file.LinkStamp == nil {
+		if refused := c.CheckLock(file.Tenant, file.Path, file.Lock); refused != nil {
+			return refused
+		}
+	}
+	more := c.ChargeFor(file).Minus(freed)
+	switch {
+	case !SameContent(file, old):
+		return c.CheckQuota(file.Tenant, more.Minus(c.FreedBy(file.Tenant, file.Path, old)))
+	case file.LinkStamp == nil: // the metadata stays, and so does its charge
+		more.Bytes += int64(old.ChargedMetaBytes) - quota.ChargeMeta(file.Meta)
+	}
+	return c.CheckQuota(file.Tenant, more.Minus(c.Charged(old)))
+}
+
+// NewRow returns a row with the file's attributes. The next call uses the same memory.
+func (c *State) NewRow(e core.Entry, file *messages.FileAttributes) *messages.FileRow {
+	row := c.file
+	row.Reset()
+	row.Version, row.AgesFromMs = e.Index, c.Clock.RunningMs
+	row.SetAttributes(file)
+	if charge := quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes); charge != int64(file.SizeBytes) {
+		row.ChargedBytes = uint64(charge)
+	}
+	c.chargeMeta(row)
+	row.ModifiedUnixMs = file.ModifiedUnixMs
+	if row.ModifiedUnixMs == 0 {
+		row.ModifiedUnixMs = e.Cmd.ProposedUnixMs
+	}
+	return row
+}
+
+// ReplaceFile stores a checked row and releases what old referred to, unless versioning keeps it.
+func (c *State) ReplaceFile(
+	e core.Entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
+) *messages.CommandResult {
+	if SameContent(file, old) && file.LinkStamp == nil {
+		row.LinkStamp = old.LinkStamp
+		// its tags may have changed while the content was copied
+		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
+	}
+	if SameContent(file, old) {
+		row.AgesFromMs = old.AgesFromMs
+	}
+	switch {
+	case c.RuleFor(file.Tenant, file.Path) == nil:
+	case SameContent(file, old):
+		row.FirstVersion, row.Versioned, row.StoredStamp = old.VersionID(), old.Versioned, old.StoredStamp
+		row.RestoredFrom, row.Lock = old.RestoredFrom, c.keptLock(e, file, old)
+	default:
+		row.Lock = file.Lock
+		res := c.AddVersion(e, file.Tenant, file.Path, old, row)
+		c.remember(e, file, res)
+		return res
+	}
+	if old != nil {
+		c.releaseFile(old)
+	}
+	return c.SetFile(e, file, key, old, row)
+}
+
+// SetFile stores a checked row without releasing what old referred to.
+func (c *State) SetFile(
+	e core.Entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
+) *messages.CommandResult {
+	c.noteUpload(file, row)
+	c.SetRow(key, row)
+	c.Charge(file.Tenant, row, old)
+	res := FileResult(row, old)
+	c.remember(e, file, res)
+	return res
+}
+
+// releaseFile makes garbage of the manifest of a row that is removed or replaced.
+func (c *State) releaseFile(row *messages.FileRow) {
+	if row.Manifest != 0 {
+		c.DiscardManifest(row.Manifest)
+	}
+}
+
+// checkConditions checks the conditions of a command against the present file.
+func checkConditions(cond *messages.Conditions, old *messages.FileRow) *messages.CommandResult {
+	if cond == nil {
+		return nil
+	}
+	failed := cond.MustNotExist && old != nil ||
+		cond.MustExist && old == nil ||
+		len(cond.Versions) > 0 && (old == nil || !slices.Contains(cond.Versions, old.Version))
+	if !failed {
+		return nil
+	}
+	return refusal.New("precondition", "current_version", refusal.Decimal(old.GetVersion()))
+}
+
+// checkSource refuses a copy whose source was deleted or replaced since it was read. Otherwise the copy would bring old
+// content back.
+func (c *State) checkSource(file *messages.FileAttributes) *messages.CommandResult {
+	cond := file.Conditions
+	if cond.GetSource() == "" {
+		return nil
+	}
+	now := c.FileAt(FileKey(file.Tenant, cond.Source)).GetVersion()
+	if now == cond.SourceVersion {
+		return nil
+	}
+	return refusal.New("source_changed", "current_version", refusal.Decimal(now))
+}
+
+// FileResult returns the result of a write.
+func FileResult(row, old *messages.FileRow) *messages.CommandResult {
+	return &messages.CommandResult{
+		Version: row.Version, Created: old == nil, ModifiedUnixMs: row.ModifiedUnixMs, Tier: row.Tier,
+		Versioned: row.Versioned, DeleteMarker: row.DeleteMarker,
+	}
+}
+
+// RemovedAt returns a log index after which no file of a client was deleted or renamed.
+func (c *State) RemovedAt() uint64 { return c.LastRemoval }
+
+// Stat returns a copy of the row of a file.
+func (c *State) Stat(tenant, path string) (*messages.FileRow, bool) {
+	row := c.FileAt(FileKey(tenant, path))
+	return row, row != nil
+}
+
+// FileAt returns the file row of a key, or nil.
+func (c *State) FileAt(key string) *messages.FileRow {
+	value, ok := c.Value(key)
+	if !ok {
+		return nil
+	}
+	row := &messages.FileRow{}
+	if !c.Decode(key, value, row) {
+		return nil
+	}
+	return row
+}
+
+// RemoveFile deletes a current file. A versioned directory keeps it as an old version.
+func (c *State) RemoveFile(e core.Entry, tenant, path string, row *messages.FileRow) {
+	if c.RuleFor(tenant, path) != nil {
+		c.MarkDeleted(e, tenant, path, row)
+		return
+	}
+	c.NoteRemoval(e, tenant)
+	c.DropRow(tenant, path, row)
+}

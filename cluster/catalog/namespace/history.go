@@ -1,0 +1,251 @@
+package namespace
+
+import (
+	"cmp"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/link"
+	"tiercel/cluster/lock"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// Version returns a copy of the row of one version of a file, which may be a delete marker, or nil. The id 0 means the
+// current file, and model.NullVersion the version that was written without versioning.
+func (c *State) Version(tenant, path string, id uint64) *messages.FileRow {
+	row := c.FileAt(FileKey(tenant, path))
+	switch {
+	case id == 0 || id == row.VersionID() || id == row.GetVersion():
+		return row
+	case id != model.NullVersion:
+		if old := c.VersionBefore(tenant, path, id+1); old.VersionID() == id || old.GetVersion() == id {
+			return old
+		}
+		return nil
+	case row != nil && !row.Versioned:
+		return row
+	}
+	return c.OldNull(tenant, path)
+}
+
+// Newest returns the current file of a path, or else its newest delete marker, or nil.
+func (c *State) Newest(tenant, path string) *messages.FileRow {
+	return c.VersionBefore(tenant, path, model.NullVersion)
+}
+
+// VersionBefore returns the newest version or delete marker of a path whose id is below a positive one, or nil.
+func (c *State) VersionBefore(tenant, path string, id uint64) *messages.FileRow {
+	if row := c.FileAt(FileKey(tenant, path)); row != nil && row.VersionID() < id {
+		return row
+	}
+	var row *messages.FileRow
+	c.AscendRange(OldKey(tenant, path, id-1), FileKey(tenant, OldBegin+path+PastPath), func(key, value string) bool {
+		if found := new(messages.FileRow); c.Decode(key, value, found) {
+			row = found
+		}
+		return false
+	})
+	return row
+}
+
+// OldNull returns the null version of a path if it is an old version or a delete marker, or nil.
+func (c *State) OldNull(tenant, path string) *messages.FileRow {
+	value, _ := c.Value(nullKey(tenant, path))
+	id, ok := table.ParseHex(value, 16)
+	if !ok {
+		return nil
+	}
+	return c.FileAt(OldKey(tenant, path, id))
+}
+
+// MarkerName returns the value of model.DetailDeleteMarker for a delete marker.
+func MarkerName(marker *messages.FileRow) string {
+	if !marker.Versioned {
+		return "null"
+	}
+	return refusal.Decimal(marker.VersionID())
+}
+
+// Displaced returns the version that a write or delete permanently removes, or nil. Without versioning that is the
+// current file. While versioning is suspended it is the null version.
+func (c *State) Displaced(tenant, path string, current *messages.FileRow) *messages.FileRow {
+	switch rule := c.RuleFor(tenant, path); {
+	case Enabled(rule):
+		return nil
+	case rule == nil || current != nil && !current.Versioned:
+		return current
+	}
+	return c.OldNull(tenant, path)
+}
+
+// FreedBy returns the quota that a write or delete frees. A path without a current file frees no row: a new current
+// file must fit, because it can add a delete marker later.
+func (c *State) FreedBy(tenant, path string, current *messages.FileRow) quota.Usage {
+	freed := c.Charged(c.Displaced(tenant, path, current))
+	if current == nil {
+		freed.Files = 0
+	}
+	return freed
+}
+
+// SameContent reports whether a write only moves the current file to another tier. Bytes from a link never replace
+// those of a locked version, because a checksum can be forged.
+func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
+	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil
+	return (file.Conditions.GetSameContent() || linked) && current != nil &&
+		current.SizeBytes == file.SizeBytes && current.Crc32C == file.Crc32C
+}
+
+// AddVersion makes a row the newest of its path. The current file, which may be nil,
+// becomes an old version unless it is displaced. row.Lock is the requested lock.
+func (c *State) AddVersion(e core.Entry, tenant, path string, current, row *messages.FileRow) *messages.CommandResult {
+	if rule := c.RuleFor(tenant, path); rule != nil {
+		row.StoredStamp, row.Versioned = c.NextStamp(e, tenant), Enabled(rule)
+	}
+	if !row.DeleteMarker {
+		row.Lock = lock.New(c.LockRuleFor(tenant, path), row.Lock, c.Now(e))
+	}
+	c.Charge(tenant, row, nil)
+	gone := c.Displaced(tenant, path, current)
+	if gone != nil {
+		c.DropRow(tenant, path, gone)
+	}
+	if current != nil && current != gone {
+		c.RemoveVersion(tenant, path, current)
+		current.ReplacedStamp = row.StoredStamp
+		c.StoreVersion(tenant, path, current)
+	}
+	c.StoreVersion(tenant, path, row)
+	return FileResult(row, current)
+}
+
+// StoreVersion stores a row as the current file or as an old version, as the row says.
+func (c *State) StoreVersion(tenant, path string, row *messages.FileRow) {
+	if row.Old() {
+		// older ones expire first
+		row.AgesFromMs = max(c.Clock.RunningMs, c.VersionBefore(tenant, path, row.VersionID()).GetAgesFromMs())
+		if !row.Versioned {
+			c.Set(nullKey(tenant, path), table.Hex(row.VersionID(), 16))
+		}
+	}
+	c.SetRow(RowKey(tenant, path, row), row)
+}
+
+// RemoveVersion is the inverse of link. Its manifest and its quota stay as they are.
+func (c *State) RemoveVersion(tenant, path string, row *messages.FileRow) {
+	c.Remove(RowKey(tenant, path, row))
+	if row.Old() && !row.Versioned {
+		c.Remove(nullKey(tenant, path))
+	}
+}
+
+// DropRow permanently removes a version, and frees its content and quota. For a row that may have a lock, use purge.
+func (c *State) DropRow(tenant, path string, row *messages.FileRow) {
+	c.RemoveVersion(tenant, path, row)
+	c.releaseFile(row)
+	c.Charge(tenant, nil, row)
+}
+
+// MarkDeleted deletes the current file of a versioned path, which may be nil, by adding a delete marker.
+func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages.FileRow) *messages.CommandResult {
+	c.NoteRemoval(e, tenant)
+	return c.AddVersion(e, tenant, path, current, &messages.FileRow{
+		Version: e.Index, DeleteMarker: true, ModifiedUnixMs: e.Cmd.ProposedUnixMs,
+		Tier: cmp.Or(current.GetTier(), uint32(model.TierCritical)),
+	})
+}
+
+// Renew gives a row a new version and removes its place in a history and its lock.
+func (c *State) Renew(row *messages.FileRow, version uint64) {
+	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
+	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.Clock.RunningMs, 0
+}
+
+// Share lets a row that was copied from another one refer to the same records. Both have the same manifest, if any.
+func (c *State) Share(row *messages.FileRow) {
+	if row.Manifest != 0 {
+		c.addOwner(row.Manifest)
+	}
+}
+
+// CopyOf returns a new version with the content and attributes of a row.
+func (c *State) CopyOf(e core.Entry, row *messages.FileRow) *messages.FileRow {
+	row = proto.CloneOf(row)
+	c.Renew(row, e.Index)
+	c.chargeMeta(row)
+	c.Share(row)
+	return row
+}
+
+// moveVersioned moves a file from or to a versioned path. A versioned source keeps the file as an old version.
+func (c *State) moveVersioned(
+	e core.Entry, move *messages.MoveFile, source, target *messages.FileRow,
+) *messages.CommandResult {
+	tenant := move.Tenant
+	res := c.AddVersion(e, tenant, move.To, target, c.CopyOf(e, source))
+	c.RemoveFile(e, tenant, move.From, source)
+	return res
+}
+
+// A row has a lock only in a directory with object lock, and versioning stays enabled there (checkLockRule). So every
+// write, move and delete keeps the row as an old version, and only purge removes it. A change of tier keeps its lock.
+
+// LockRuleFor returns the object lock of a path or a prefix, or nil. A rule without one inherits it from above.
+func (c *State) LockRuleFor(tenant, path string) *messages.LockRule {
+	rule := c.RuleFor(tenant, path)
+	for rule != nil && rule.Lock == nil {
+		rule = c.RuleFor(tenant, strings.TrimSuffix(rule.Prefix, "/"))
+	}
+	return rule.GetLock()
+}
+
+// CheckLock refuses a client's lock that is not valid, or that its directory does not allow.
+func (c *State) CheckLock(tenant, path string, requested *messages.ObjectLock) *messages.CommandResult {
+	switch {
+	case !lock.Valid(requested):
+		return refusal.BadField("lock")
+	case c.LockRuleFor(tenant, path) == nil:
+		return refusal.New(model.ReasonNoObjectLock)
+	}
+	return nil
+}
+
+// keptLock returns the lock of a version that a write changes in place.
+func (c *State) keptLock(e core.Entry, file *messages.FileAttributes, old *messages.FileRow) *messages.ObjectLock {
+	if c.LockRuleFor(file.Tenant, file.Path) == nil {
+		return nil
+	}
+	return lock.Merge(old.Lock, file.Lock, c.Now(e))
+}
+
+// RuleFor returns the versioning rule that applies to a path or a prefix, or nil.
+func (c *State) RuleFor(tenant, path string) *messages.VersioningRow {
+	rules := c.Versioning[tenant]
+	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) || model.InStaging(path) {
+		return nil
+	}
+	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {
+		if rule := rules[path[:end+1]]; rule != nil {
+			return rule
+		}
+	}
+	return nil
+}
+
+func Enabled(rule *messages.VersioningRow) bool {
+	return rule.GetState() == messages.VersioningState_VERSIONING_ENABLED
+}
+
+// NoteEdit records a change that cannot be replayed if the cluster loses it, so that operators can be notified.
+func (c *State) NoteEdit(e core.Entry, tenant string) {
+	if t := c.TenantByName[tenant]; t != nil && t.Row.VersionClock != nil {
+		t.Row.VersionClock.EditedAt = e.Index
+		c.Touch(t)
+	}
+}

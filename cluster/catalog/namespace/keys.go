@@ -1,0 +1,46 @@
+package namespace
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/table"
+	"tiercel/messages"
+)
+
+func FileKey(tenant, path string) string { return table.PrefixFile + tenant + "\x00" + path }
+func tenantKey(tenant string) string     { return table.PrefixTenant + tenant }
+func nullKey(tenant, path string) string { return table.PrefixNull + tenant + "\x00" + path }
+
+// Old versions are file rows, so quotas, compaction and checks treat them as files. Their keys follow those of the
+// tenant's current files, by path, and for each path newest first.
+const (
+	OldBegin = "~"
+	OldEnd   = "\x01" // lower than every character of a path
+	PastPath = "\x02" // path+PastPath comes after all keys of a path and before those of the next one
+)
+
+func OldPrefix(tenant, path string) string { return FileKey(tenant, OldBegin+path+OldEnd) }
+func OldKey(tenant, path string, id uint64) string {
+	return OldPrefix(tenant, path) + table.Hex(^id, 16)
+}
+
+// RowKey returns the key of a current or old version.
+func RowKey(tenant, path string, row *messages.FileRow) string {
+	if row.Old() {
+		return OldKey(tenant, path, row.VersionID())
+	}
+	return FileKey(tenant, path)
+}
+
+// SplitFileKey returns tenant and path from the key of a file row without its "f/". The row may be an old version.
+func SplitFileKey(rest string) (tenant, path string) {
+	tenant, path, _ = strings.Cut(rest, "\x00")
+	if name, old := strings.CutPrefix(path, OldBegin); old {
+		path, _, _ = strings.Cut(name, OldEnd)
+	}
+	return tenant, path
+}
+
+func ManifestKey(id uint64, chunk uint32) string {
+	return table.PrefixManifest + table.Hex(id, 16) + "/" + table.Hex(uint64(chunk), 8)
+}

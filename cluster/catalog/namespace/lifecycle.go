@@ -1,0 +1,71 @@
+package namespace
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func lifecycleKey(tenant, prefix string) string {
+	return table.PrefixLifecycle + tenant + "\x00" + prefix
+}
+
+// StoreRules replaces the rules of a tenant by others that differ only below a prefix, and reports whether they differ.
+func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
+	old := c.Lifecycle[tenant]
+	if slices.EqualFunc(old, rules, table.SameRow) {
+		return false
+	}
+	for _, rule := range old {
+		if strings.HasPrefix(rule.Prefix, prefix) {
+			c.Remove(lifecycleKey(tenant, rule.Prefix))
+		}
+	}
+	for _, rule := range rules {
+		if strings.HasPrefix(rule.Prefix, prefix) {
+			c.SetRow(lifecycleKey(tenant, rule.Prefix), rule)
+		}
+	}
+	if c.Lifecycle[tenant] = rules; len(rules) == 0 {
+		delete(c.Lifecycle, tenant)
+	}
+	for _, paths := range []string{
+		prefix, OldBegin + prefix, model.UploadsDir, model.StagingRecordsDir, release.Below(prefix),
+	} {
+		c.Reschedule(FileKey(tenant, paths))
+	}
+	return true
+}
+
+// SetKeep sets for how long the old versions of a directory are kept. With nil they are kept as in the directory above.
+func (c *State) SetKeep(tenant, prefix string, seconds *uint64) {
+	set := &messages.SetLifecycle{Prefix: prefix}
+	rule := proto.CloneOf(cmp.Or(c.Lifecycle[tenant].At(prefix), &messages.LifecycleRule{Prefix: prefix}))
+	if seconds == nil && len(rule.Source) > 0 {
+		return // the rule was not made by a change of versioning
+	}
+	if rule.KeepVersionsSeconds = seconds; lifecycle.Acts(rule) {
+		set.Rules = append(set.Rules, rule)
+	}
+	rules, _ := c.Lifecycle[tenant].After(set)
+	c.StoreRules(tenant, prefix, rules)
+}
+
+// Reschedule makes Expire schedule all file rows with a key prefix again.
+func (c *State) Reschedule(prefix string) {
+	if !c.Has(prefix) {
+		return
+	}
+	if !c.Exists(table.PrefixScan + prefix) {
+		c.Scans++
+	}
+	c.Set(table.PrefixScan+prefix, prefix)
+}

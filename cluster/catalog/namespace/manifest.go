@@ -1,0 +1,105 @@
+package namespace
+
+import (
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/compaction"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// WriteManifest appends extents to a manifest that has `from` extents so far.
+func (c *State) WriteManifest(id, from uint64, extents []*messages.Extent) {
+	for len(extents) > 0 {
+		key := ManifestKey(id, uint32(from/core.ManifestChunkExtents))
+		room := core.ManifestChunkExtents - int(from%core.ManifestChunkExtents)
+		n := min(room, len(extents))
+		value := c.Encode(&messages.ManifestRow{Extents: extents[:n]})
+		if room < core.ManifestChunkExtents {
+			// In protobuf, encodings of a repeated field can be concatenated.
+			begun, ok := c.Value(key)
+			if !ok {
+				c.Halt(model.CodeCorrupt, "row %q is missing", key)
+				return
+			}
+			value = begun + value
+		}
+		c.Set(key, value)
+		from += uint64(n)
+		extents = extents[n:]
+	}
+}
+
+// Chunk returns the extents of one row of a manifest, or nil if there is no such row.
+func (c *State) Chunk(id uint64, n uint32) []*messages.Extent {
+	row := &messages.ManifestRow{}
+	if !c.Get(ManifestKey(id, n), row) {
+		return nil
+	}
+	return row.Extents
+}
+
+// LostSince returns a volume in which content was lost since a log index, out of inline extents and those of a
+// manifest; 0 if there is none. Losses are rare, so the extents are read only if one was logged since.
+func (c *State) LostSince(index uint64, extents []*messages.Extent, manifest uint64) (volume uint64) {
+	if c.LostAt <= index {
+		return 0
+	}
+	for n := uint32(0); ; n++ {
+		for _, e := range extents {
+			if v := c.VolumeByID[e.Volume]; v != nil && storage.ExtentState(v.Row, e) == storage.ExtentLost {
+				return e.Volume
+			}
+		}
+		if manifest == 0 {
+			return 0
+		}
+		if extents = c.Chunk(manifest, n); extents == nil {
+			return 0
+		}
+	}
+}
+
+// Manifest returns up to most extents of a manifest from position first on, and none at its end. It decodes whole rows
+// of ManifestChunkExtents, so callers should read in large batches.
+func (c *State) Manifest(id, first uint64, most int) []*messages.Extent {
+	if first/core.ManifestChunkExtents > core.MaxUploadExtents/core.ManifestChunkExtents {
+		return nil
+	}
+	n, skip := uint32(first/core.ManifestChunkExtents), int(first%core.ManifestChunkExtents)
+	var out []*messages.Extent
+	for len(out) < most {
+		extents := c.Chunk(id, n)
+		if len(extents) <= skip {
+			break
+		}
+		extents = extents[skip:]
+		out = append(out, extents[:min(len(extents), most-len(out))]...)
+		n, skip = n+1, 0
+	}
+	return out
+}
+
+// Extents returns all extents of a file, from its row or from its manifest.
+func (c *State) Extents(row *messages.FileRow) []*messages.Extent {
+	if row.Manifest != 0 {
+		return c.Manifest(row.Manifest, 0, int(row.ManifestExtents))
+	}
+	return row.Extents
+}
+
+// HoldsAt reports whether a manifest has exactly these extents from position first on.
+func (c *State) HoldsAt(id, first uint64, extents []*messages.Extent) bool {
+	return slices.EqualFunc(c.Manifest(id, first, len(extents)), extents, table.SameRow)
+}
+
+// Unreadable reports whether content of a file is lost, or in a volume all of whose copies are damaged.
+func (c *State) Unreadable(row *messages.FileRow) bool {
+	return slices.ContainsFunc(c.Extents(row), func(e *messages.Extent) bool {
+		v := c.VolumeByID[e.Volume]
+		return v != nil && (storage.ExtentState(v.Row, e) == storage.ExtentLost || compaction.Damaged(v.Row))
+	})
+}

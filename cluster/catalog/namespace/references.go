@@ -1,0 +1,179 @@
+package namespace
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Numbers of the protobuf fields that recordsIn reads.
+const (
+	fieldFileExtents     = 6
+	fieldManifestExtents = 1
+	fieldExtentVolume    = 1
+	fieldExtentOffset    = 3
+	fieldExtentBytes     = 4
+)
+
+// HoldsExtents reports whether a key is that of a file row or a manifest row.
+func HoldsExtents(key string) bool {
+	return strings.HasPrefix(key, table.PrefixFile) || strings.HasPrefix(key, table.PrefixManifest)
+}
+
+// recordsIn appends the records to which an encoded file or manifest row refers. It runs for every write, so it decodes
+// only the fields that it needs.
+func (c *State) recordsIn(key, value string, to []storage.Record) []storage.Record {
+	extents := protowire.Number(fieldFileExtents)
+	if strings.HasPrefix(key, table.PrefixManifest) {
+		extents = fieldManifestExtents
+	}
+	c.Scratch = append(c.Scratch[:0], value...)
+	intact := true
+	intact = table.EachField(c.Scratch, func(number protowire.Number, _ uint64, extent []byte) {
+		if number != extents {
+			return
+		}
+		var v [fieldExtentBytes + 1]uint64
+		intact = table.EachField(extent, func(number protowire.Number, varint uint64, _ []byte) {
+			if int(number) < len(v) {
+				v[number] = varint
+			}
+		}) && intact
+		to = append(to, storage.Record{
+			Volume: v[fieldExtentVolume], Offset: v[fieldExtentOffset], Bytes: v[fieldExtentBytes],
+		})
+	}) && intact
+	if !intact {
+		c.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot", key)
+	}
+	return to
+}
+
+// Account updates reference rows and live bytes after a row has changed. A value is "" if there is no row.
+func (c *State) Account(key, before, after string) {
+	c.records = c.recordsIn(key, before, c.records[:0])
+	n := len(c.records)
+	c.records = c.recordsIn(key, after, c.records)
+	was, is := c.records[:n], c.records[n:]
+	for _, r := range is {
+		if !slices.Contains(was, r) {
+			c.addReference(r, key)
+		}
+	}
+	for _, r := range was {
+		if !slices.Contains(is, r) && c.Remove(r.Key(key)) && !c.Has(r.Key("")) {
+			c.AddLive(r, -1)
+		}
+	}
+}
+
+// addReference stores a reference row, and counts the record if that is its first.
+func (c *State) addReference(r storage.Record, owner string) {
+	v := c.VolumeByID[r.Volume]
+	if v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key("")) {
+		c.AddLive(r, 1)
+	}
+	c.Set(r.Key(owner), "")
+}
+
+// LiveRecords returns the live records of some volumes, each once, in the order of the volumes and their offsets. One
+// call reads about `rows` rows. next is the `after` of the following call, or "" at the end.
+func (c *State) LiveRecords(volumes []uint64, after string, rows int) (found []*messages.NamedExtent, next string) {
+	if r, _, ok := storage.ParseReference(after); ok {
+		volumes = volumes[max(0, slices.Index(volumes, r.Volume)):]
+	} else {
+		after = ""
+	}
+	for _, id := range volumes {
+		after = max(after, storage.Record{Volume: id}.Key(""))
+		for c.Halted == nil {
+			key, _ := c.Seek(after)
+			r, owner, ok := storage.ParseReference(key)
+			if !ok || r.Volume != id {
+				break
+			}
+			if len(found) >= max(rows, 1) {
+				return found, r.Key("")
+			}
+			found, after = append(found, c.describe(r, owner)), r.Key("\xff")
+		}
+		after = ""
+	}
+	return found, ""
+}
+
+// describe returns the extent of a record, and the path of its owner if that is a file row.
+func (c *State) describe(r storage.Record, owner string) *messages.NamedExtent {
+	named := &messages.NamedExtent{}
+	row, extents := c.ownerAt(owner)
+	if file, isFile := row.(*messages.FileRow); isFile {
+		named.Tenant, named.Path = SplitFileKey(owner[len(table.PrefixFile):])
+		named.Version = file.VersionID()
+	}
+	if i := slices.IndexFunc(extents, func(e *messages.Extent) bool { return storage.RecordAt(e) == r }); i >= 0 {
+		named.Extent = extents[i]
+	} else {
+		c.Halt(model.CodeCorrupt, "row %q does not refer to the record at %d of volume %d", owner, r.Offset, r.Volume)
+	}
+	return named
+}
+
+// extentRow is a file row or a manifest row.
+type extentRow interface {
+	proto.Message
+	GetExtents() []*messages.Extent
+}
+
+// ownerAt returns a file or manifest row with its extents, which are a part of that row.
+func (c *State) ownerAt(key string) (extentRow, []*messages.Extent) {
+	var row extentRow = &messages.FileRow{}
+	if strings.HasPrefix(key, table.PrefixManifest) {
+		row = &messages.ManifestRow{}
+	}
+	c.Get(key, row)
+	return row, row.GetExtents()
+}
+
+// maxRowsPerMove bounds the rows that one MoveRecord writes.
+const maxRowsPerMove = 256
+
+// MoveRecord points the references to a record at its new copy. Files keep their versions, times and checksums. A
+// record without references is no error: its files were deleted while it was copied.
+func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
+	from := storage.RecordAt(move.GetFrom())
+	v := c.VolumeByID[from.Volume]
+	if v == nil || v.Row.State != messages.VolumeState_RETIRING {
+		return refusal.New("not_retiring", "volume", refusal.Decimal(from.Volume))
+	}
+	if _, refused := c.CheckExtents([]*messages.Extent{move.To}, v.Row.Tier); refused != nil {
+		return refused
+	}
+	for range maxRowsPerMove {
+		key, _ := c.Seek(from.Key(""))
+		r, owner, ok := storage.ParseReference(key)
+		if !ok || r != from {
+			return &messages.CommandResult{Tier: v.Row.Tier}
+		}
+		row, extents := c.ownerAt(owner)
+		for i, e := range extents {
+			if storage.RecordAt(e) != from {
+				continue
+			}
+			if e.BodyBytes != move.To.BodyBytes {
+				return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(e.BodyBytes),
+					"held_bytes", refusal.Decimal(move.To.BodyBytes))
+			}
+			extents[i] = move.To
+		}
+		c.SetRow(owner, row)
+	}
+	return &messages.CommandResult{Tier: v.Row.Tier, Id: 1}
+}

@@ -1,0 +1,104 @@
+package namespace
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// A published file, its rows in releases, and the versions that activation makes of it are charged once. The charge is
+// in a separate row, which counts the file rows that refer to it and ends with the last one.
+
+// SharedCharge caches a charge row until the end of the batch.
+type SharedCharge struct {
+	table.Marks
+	name string // the key
+	row  messages.SharedChargeRow
+}
+
+func (s *SharedCharge) Key() string                   { return s.name }
+func (s *SharedCharge) Encoded(c *table.State) string { return c.Encode(&s.row) }
+
+// chargeOf returns the shared charge with an id, or nil.
+func (c *State) chargeOf(id uint64) *SharedCharge {
+	if s := c.Charges[id]; s != nil {
+		return s
+	}
+	prefix := table.IDKey(table.PrefixCharge, id)
+	key, value := c.Seek(prefix)
+	s := &SharedCharge{name: key}
+	if !strings.HasPrefix(key, prefix) || !c.Decode(key, value, &s.row) {
+		return nil
+	}
+	return s
+}
+
+// changeCharge returns a shared charge for a change.
+func (c *State) changeCharge(id uint64, s *SharedCharge) *messages.SharedChargeRow {
+	if s == nil {
+		c.Halt(model.CodeCorrupt, "the shared charge %d is missing", id)
+		return &messages.SharedChargeRow{}
+	}
+	if c.Charges == nil {
+		c.Charges = map[uint64]*SharedCharge{}
+	}
+	c.Charges[id] = s
+	c.Touch(s)
+	return &s.row
+}
+
+// ShareCharge moves all that a stored row is charged to a new shared charge, unless the row has one. The tenant's usage
+// stays the same. It reports whether it has changed the row, which the caller must then store or drop.
+func (c *State) ShareCharge(e core.Entry, tenant string, row *messages.FileRow) bool {
+	bytes := quota.Charged(row).Bytes
+	if bytes == 0 || row.SharedCharge != 0 {
+		return false
+	}
+	id := max(e.Index<<16, c.NewestCharge+1)
+	for s := c.chargeOf(id); s != nil && !s.Gone; s = c.chargeOf(id) { // an earlier entry has made very many
+		id++
+	}
+	c.NewestCharge, row.SharedCharge = id, id
+	charge := c.changeCharge(id, &SharedCharge{name: table.IDKey(table.PrefixCharge, id) + tenant})
+	charge.Rows, charge.Bytes = 1, bytes
+	row.ChargedBytes, row.ChargedMetaBytes = 0, 0
+	return true
+}
+
+// countShares updates the shared charges when row replaces old, and returns the bytes that this frees. Either may be
+// nil.
+func (c *State) countShares(row, old *messages.FileRow) (freed int64) {
+	if id := row.GetSharedCharge(); id != 0 {
+		s := c.chargeOf(id)
+		if c.changeCharge(id, s).Rows++; s != nil && s.Gone { // a link keeps the file that it has just replaced
+			s.Gone, freed = false, -s.row.Bytes
+		}
+	}
+	id := old.GetSharedCharge()
+	if id == 0 {
+		return freed
+	}
+	s := c.chargeOf(id)
+	charge := c.changeCharge(id, s)
+	if charge.Rows--; charge.Rows > 0 {
+		return freed
+	}
+	s.Gone = true
+	c.Remove(s.name)
+	return freed + charge.Bytes
+}
+
+// Charged returns what the removal of a row frees: its own charge, and a shared one that no other row names.
+func (c *State) Charged(row *messages.FileRow) quota.Usage {
+	charge := quota.Charged(row)
+	if id := row.GetSharedCharge(); id != 0 {
+		if s := c.chargeOf(id); s != nil && s.row.Rows == 1 {
+			charge.Bytes += s.row.Bytes
+		}
+	}
+	return charge
+}

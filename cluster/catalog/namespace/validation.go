@@ -1,0 +1,100 @@
+package namespace
+
+import (
+	"fmt"
+	"unicode/utf8"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// CheckName refuses a tenant or path that is not canonical, because a stored file must remain possible to list, recover
+// and delete. It also guards the rows of releases: every command that changes a file by its path calls it.
+func (c *State) CheckName(tenant, path string) *messages.CommandResult {
+	if core.CheckOwner(tenant) != nil {
+		return refusal.New("bad_tenant")
+	}
+	if model.CheckStoredPath(path) != nil {
+		return refusal.New("bad_path")
+	}
+	if model.IsReleaseRow(path) {
+		return refusal.New("release_row")
+	}
+	return nil
+}
+
+// CheckAttributes refuses a file with attributes that a row must not have.
+func (c *State) CheckAttributes(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
+	path := file.GetPath()
+	if file.GetLinkStamp() != nil && model.CheckStoredPath(path) == nil {
+		path = release.UserPath(path) // receiveReleaseFile decides
+	}
+	if refused := c.CheckName(file.GetTenant(), path); refused != nil && !c.refills(e, file) {
+		return refused
+	}
+	if file.SizeBytes > model.MaxContentBytes {
+		return refusal.TooLarge("size_bytes", model.MaxContentBytes)
+	}
+	if !core.ValidTier(file.Tier) {
+		return refusal.BadField("tier")
+	}
+	if field, _ := BadAttribute(file, e.Cmd.IdempotencyKey); field != "" {
+		return refusal.BadField(field)
+	}
+	return nil
+}
+
+// BadAttribute returns the first attribute from a client that apply would refuse, and what it must be. The field is ""
+// if there is none. A gateway calls it before it stores any content.
+func BadAttribute(file *messages.FileAttributes, idempotencyKey string) (field, mustBe string) {
+	const text = "UTF-8 of at most %d bytes"
+	switch {
+	case file.TierAsked > uint32(model.TierRebuildable):
+		return "tier_asked", "1, 2 or 3"
+	case !core.ValidText(file.ContentType, model.MaxContentTypeBytes):
+		return "content_type", fmt.Sprintf(text, model.MaxContentTypeBytes)
+	case !core.ValidText(idempotencyKey, model.MaxIdempotencyKeyBytes):
+		return "idempotency_key", fmt.Sprintf(text, model.MaxIdempotencyKeyBytes)
+	case !ValidMeta(file.Meta):
+		return "meta", fmt.Sprintf(text+" in at most %d named entries", model.MaxMetaBytes, model.MaxMetaEntries)
+	}
+	return "", ""
+}
+
+func ValidMeta(meta map[string]string) bool {
+	if len(meta) == 0 {
+		return true
+	}
+	if len(meta) > model.MaxMetaEntries {
+		return false
+	}
+	total, valid := 0, true
+	for name, value := range meta { // a sum: the order does not matter
+		total += len(name) + len(value)
+		valid = valid && name != "" && utf8.ValidString(name) && utf8.ValidString(value)
+	}
+	return valid && total <= model.MaxMetaBytes
+}
+
+// checkRequestedTier refuses a file whose tier was requested by name and is not licensed. Files that get their tier
+// from their path are stored in any case, with as many copies as there are.
+func (c *State) checkRequestedTier(file *messages.FileAttributes) *messages.CommandResult {
+	if file.TierAsked == 0 || file.Tenant == model.SystemTenant { // the archive of the catalog needs no licence
+		return nil
+	}
+	return c.Unlicensed(c.Grant().DenyTier(model.Tier(file.TierAsked)))
+}
+
+// refills reports whether a write only gives a file of a release another copy of its content, in its tier. A node that
+// replays lost changes does that if compaction had moved the content. No request of a client has this condition there.
+func (c *State) refills(e core.Entry, file *messages.FileAttributes) bool {
+	if place, _ := release.Parse(file.GetPath()); place.Kind != release.KindFile || e.Cmd.GetComposeFile() != nil {
+		return false
+	}
+	old := c.FileAt(FileKey(file.Tenant, file.Path))
+	return file.LinkStamp == nil && SameContent(file, old) && file.Tier == old.Tier &&
+		file.ContentType == old.ContentType
+}

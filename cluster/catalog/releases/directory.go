@@ -1,0 +1,61 @@
+package releases
+
+import (
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// MoveDirectory moves all files below a directory as MoveFile would, or none. Staging directories within it stay.
+func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages.CommandResult {
+	if release.CheckMove(m) != nil {
+		return refusal.BadField("directory")
+	}
+	source, refused := c.ContentOf(m.Tenant, m.From, model.MaxReleaseFiles)
+	if refused != nil {
+		return refused
+	}
+	files := slices.Concat(source.Files, source.Markers)
+	if refused := c.checkMoveDirectory(m, files); refused != nil {
+		return refused
+	}
+	moves, targets := make([]*messages.MoveFile, len(files)), make([]*messages.FileRow, len(files))
+	more := quota.Usage{}
+	for i, f := range files {
+		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
+		if len(moves[i].To) > model.MaxStoredPathBytes {
+			return refusal.New("long_path", "path", moves[i].From)
+		}
+		targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
+		more = more.Plus(c.ChargeForMove(moves[i], f.Row, targets[i]))
+	}
+	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
+		return refused
+	}
+	for i, f := range files {
+		c.Relocate(e, moves[i], f.Row, targets[i])
+	}
+	c.removeStaged(e, m.Tenant, Content{dir: m.From})
+	return &messages.CommandResult{Version: e.Index, Id: uint64(len(source.Files))}
+}
+
+func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.ListedFile) *messages.CommandResult {
+	if c.Has(namespace.FileKey(m.Tenant, release.Below(m.From))) {
+		return refusal.New(model.ReasonHasReleases, "directory", m.From)
+	}
+	if len(files) == 0 {
+		return refusal.New(model.ReasonEmptyDirectory, "directory", m.From)
+	}
+	if !m.Overwrite {
+		if target, full := c.ContentOf(m.Tenant, m.To, model.MaxReleaseFiles); full != nil || len(target.Files) > 0 {
+			return refusal.New("directory_exists", "directory", m.To)
+		}
+	}
+	return c.CheckStaging(m.Tenant, m.From)
+}

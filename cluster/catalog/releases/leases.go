@@ -1,0 +1,75 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// changeLease takes, renews or ends a lease. Leases are in the id row of their release, so they add no rows.
+func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	r, ending := c.FindRelease(m.Tenant, m.Directory, m.Name), m.Action == messages.ChangeRelease_END_LEASE
+	if r == nil && ending {
+		return &messages.CommandResult{}
+	} else if r == nil {
+		return noRelease(m.Directory, m.Name)
+	}
+	key := namespace.FileKey(m.Tenant, release.IDPath(r.Directory, r.Id))
+	row, res := c.FileAt(key), &messages.CommandResult{}
+	id := cmp.Or(m.Lease, e.UniqueID())
+	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
+		return l.Id == id || c.Due(l.EndsMs)
+	})
+	if !ending {
+		ends := c.Clock.RunningMs + 1000*uint64(m.LeaseSeconds)
+		if r.Deleted {
+			ends = min(ends, row.AgesFromMs+1000*model.MaxDeletedSeconds)
+		}
+		res.Id, res.Release, row.Leases = id, r, addLease(row.Leases, id, ends)
+	}
+	c.SetRow(key, row)
+	if r.Deleted {
+		c.DropUnleased(m.Tenant, r)
+	}
+	return res
+}
+
+// addLease adds a lease. Beyond model.MaxLeases it extends a common one with the id 0, which no client can end. So no
+// reader can deny a lease to another one.
+func addLease(leases []*messages.ReleaseLease, id, endsMs uint64) []*messages.ReleaseLease {
+	if len(leases) < model.MaxLeases {
+		return append(leases, &messages.ReleaseLease{Id: id, EndsMs: endsMs})
+	}
+	for _, l := range leases {
+		if l.Id == 0 {
+			l.EndsMs = max(l.EndsMs, endsMs)
+			return leases
+		}
+	}
+	return append(leases, &messages.ReleaseLease{EndsMs: endsMs})
+}
+
+// LeasedUntil returns when the last lease in an id row ends. It is positive.
+func LeasedUntil(row *messages.FileRow) uint64 {
+	until := uint64(1)
+	for _, l := range row.GetLeases() {
+		until = max(until, l.EndsMs)
+	}
+	return until
+}
+
+// DropUnleased removes the files and the id row of a deleted release, or schedules that for the end of its leases.
+func (c *State) DropUnleased(tenant string, r *messages.Release) {
+	path := release.IDPath(r.Directory, r.Id)
+	if row := c.FileAt(namespace.FileKey(tenant, path)); len(row.GetLeases()) > 0 && !c.Due(LeasedUntil(row)) {
+		c.Planner.Schedule(namespace.FileKey(tenant, path))
+		return
+	}
+	c.DropReleaseFiles(tenant, r)
+	c.dropRecord(tenant, path)
+}

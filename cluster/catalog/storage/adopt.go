@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"slices"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/messages"
+)
+
+// RecoveryGap is by how much a recovery raises every counter, log indexes included. The lost part of the cluster's
+// history has given numbers above those in the recovered state, but not that many.
+const RecoveryGap = 1 << 40
+
+// Unverify marks all copies of a volume as not verified. They may have changed since the recovered state, so the
+// workers must report them again.
+func (c *State) Unverify(v *Volume) {
+	for _, m := range v.Row.Members {
+		m.Verified, m.Job = false, 0
+	}
+	c.VolumeChanged(v)
+}
+
+// MayBeData reports whether a volume without a row may have content that is newer than the recovered state.
+func MayBeData(cluster *messages.ClusterRow, volume uint64) bool {
+	return volume >= cluster.GetNextVolume() ||
+		slices.ContainsFunc(cluster.GetSetAside(), func(r *messages.VolumeRange) bool {
+			return r.From <= volume && volume < r.Below
+		})
+}
+
+// AdoptCopy makes a copy a member of its volume that was made before a recovery, or in a part of the log that is lost.
+// The rows do not know that it was moved there.
+func (c *State) AdoptCopy(adopt *messages.AdoptCopy) *messages.CommandResult {
+	v, refused := c.volumeAt(adopt.GetVolume(), adopt.GetGeneration())
+	if refused != nil {
+		return refused
+	}
+	row := v.Row
+	switch {
+	case row.State == messages.VolumeState_OPEN:
+		return refuseState(row)
+	case adopt.ReplicaGen == 0 ||
+		adopt.ReplicaGen >= c.ClusterRow.AdoptBelow && IssuedGeneration(c.ClusterRow, adopt.ReplicaGen),
+		adopt.ReplicaGen > c.ClusterRow.NextReplicaGen+RecoveryGap:
+		return refusal.New("copy_too_new", "node", adopt.Node, "volume", refusal.Decimal(row.Id),
+			"replica_gen", refusal.Decimal(adopt.ReplicaGen))
+	}
+	if refused := c.CheckWorker(adopt.Node); refused != nil {
+		return refused
+	}
+	i := slices.IndexFunc(row.Members, func(m *messages.VolumeMember) bool { return m.Node == adopt.Node })
+	switch {
+	case i >= 0 && row.Members[i].ReplicaGen == adopt.ReplicaGen &&
+		(adopt.CopyGeneration <= row.Generation || len(row.Members) > 1):
+		return volumeResult(row)
+	case i >= 0 && row.Members[i].ReplicaGen >= c.ClusterRow.AdoptBelow &&
+		(!row.Members[i].Damaged || adopt.ReplicaGen < c.ClusterRow.AdoptBelow):
+		return refusal.New("members_changed", "volume", refusal.Decimal(row.Id)) // the row is newer than this copy
+	case i >= 0:
+		row.Members[i] = &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen}
+	case len(row.Members) >= 2*core.MaxReplicas:
+		return refusal.BadField("node")
+	default:
+		row.Members = append(row.Members, &messages.VolumeMember{Node: adopt.Node, ReplicaGen: adopt.ReplicaGen})
+	}
+	if adopt.CopyGeneration > row.Generation && len(row.Members) == 1 {
+		row.Generation = adopt.CopyGeneration
+	}
+	c.VolumeChanged(v)
+	if adopt.ReplicaGen >= c.ClusterRow.NextReplicaGen {
+		cluster := c.NextCluster()
+		SkipReplicaGens(cluster, adopt.ReplicaGen+1)
+		c.SetCluster(cluster)
+	}
+	return volumeResult(row)
+}

@@ -1,0 +1,138 @@
+package storage
+
+import (
+	"maps"
+	"slices"
+
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/inventory"
+	"tiercel/messages"
+)
+
+// volumeIndex answers the status without a scan of all volumes. It is derived from the rows at the end of each batch,
+// and is not part of the state: no rule may read it.
+type volumeIndex struct {
+	open       map[uint64]bool
+	unreadable map[uint64]bool
+	byNode     inventory.ByNode
+	totals     inventory.Totals
+	// states has the workers that totals and unreadable count as not healthy. refreshStates brings it up to date.
+	states map[string]messages.WorkerState
+}
+
+func newVolumeIndex() volumeIndex {
+	return volumeIndex{
+		open: make(map[uint64]bool), unreadable: make(map[uint64]bool), byNode: make(inventory.ByNode),
+		states: make(map[string]messages.WorkerState),
+	}
+}
+
+func (x *volumeIndex) state(node string) messages.WorkerState {
+	if s, ok := x.states[node]; ok {
+		return s
+	}
+	return messages.WorkerState_HEALTHY
+}
+
+// add enters a new volume.
+func (x *volumeIndex) add(v *Volume) {
+	x.totals.Add(v.share, 1)
+	x.update(v)
+}
+
+// update enters the present row of a volume.
+func (x *volumeIndex) update(v *Volume) {
+	x.totals.Add(v.share, -1)
+	v.share = inventory.ShareOf(v.Row, x.state)
+	x.totals.Add(v.share, 1)
+	if v.Row.State == messages.VolumeState_OPEN {
+		x.open[v.Row.Id] = true
+	} else {
+		delete(x.open, v.Row.Id)
+	}
+	if v.share.Unreadable() {
+		x.unreadable[v.Row.Id] = true
+	} else {
+		delete(x.unreadable, v.Row.Id)
+	}
+	if !slices.EqualFunc(v.nodes, v.Row.Members, func(n string, m *messages.VolumeMember) bool { return n == m.Node }) {
+		nodes := v.Row.Nodes()
+		x.byNode.Move(v.Row.Id, v.nodes, nodes)
+		v.nodes = nodes
+	}
+}
+
+func (x *volumeIndex) remove(v *Volume) {
+	x.totals.Add(v.share, -1)
+	delete(x.open, v.Row.Id)
+	delete(x.unreadable, v.Row.Id)
+	x.byNode.Move(v.Row.Id, v.nodes, nil)
+}
+
+// PublishVolumes enters the volumes that the batch has changed into the index and the change feed.
+func (c *State) PublishVolumes() {
+	for _, r := range c.Dirty {
+		if v, ok := r.(*Volume); ok && !v.Gone {
+			c.volumeIndex.update(v)
+			v.changedAt = c.AppliedIndex
+			c.recordChange(c.AppliedIndex, v.Row.Id)
+		}
+	}
+}
+
+// OpenVolumes returns the rows of the open volumes by id.
+func (c *State) OpenVolumes() []*messages.VolumeRow {
+	return c.volumeRows(slices.Sorted(maps.Keys(c.volumeIndex.open)))
+}
+
+// VolumesOn returns the rows of the volumes with a member on any of the nodes, by id.
+func (c *State) VolumesOn(nodes ...string) []*messages.VolumeRow {
+	var ids []uint64
+	for _, node := range nodes {
+		ids = append(ids, c.volumeIndex.byNode[node]...)
+	}
+	slices.Sort(ids)
+	return c.volumeRows(slices.Compact(ids))
+}
+
+// UnreadableVolumes returns the rows of the volumes that are damaged, stranded, or lost in whole or in part, by id.
+func (c *State) UnreadableVolumes() []*messages.VolumeRow {
+	c.refreshStates()
+	return c.volumeRows(slices.Sorted(maps.Keys(c.volumeIndex.unreadable)))
+}
+
+func (c *State) volumeRows(ids []uint64) []*messages.VolumeRow {
+	rows := make([]*messages.VolumeRow, 0, len(ids))
+	for _, id := range ids {
+		rows = append(rows, c.VolumeByID[id].view())
+	}
+	return rows
+}
+
+// VolumeTotals returns the sums over all volumes, and the number of volumes on each of the nodes.
+func (c *State) VolumeTotals(nodes []string) *messages.VolumeTotals {
+	c.refreshStates()
+	return c.volumeIndex.totals.Message(nodes, c.volumeIndex.byNode)
+}
+
+// refreshStates updates the volumes of the workers whose state has changed since the last call.
+func (c *State) refreshStates() {
+	x := &c.volumeIndex
+	for node, ids := range x.byNode { // sums: the order does not matter
+		if state := c.WorkerByNode[node].GetState(); state != x.state(node) {
+			if x.states[node] = state; state == messages.WorkerState_HEALTHY {
+				delete(x.states, node)
+			}
+			for _, id := range ids {
+				x.update(c.VolumeByID[id])
+			}
+		}
+	}
+}
+
+// SameVolumeIndex reports whether the index equals that of a state that was just loaded from the same rows.
+func (c *State) SameVolumeIndex(fresh *State) bool {
+	have, want := &c.volumeIndex, &fresh.volumeIndex
+	return maps.Equal(have.open, want.open) && maps.EqualFunc(have.byNode, want.byNode, slices.Equal) &&
+		table.SameRow(c.VolumeTotals(nil), fresh.VolumeTotals(nil)) && maps.Equal(have.unreadable, want.unreadable)
+}

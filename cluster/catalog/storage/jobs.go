@@ -1,0 +1,204 @@
+package storage
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/license"
+	"tiercel/messages"
+)
+
+// Limits of jobs.
+const (
+	// MaxActiveJobs limits the jobs that are running or paused.
+	MaxActiveJobs = 1_024
+	// MaxEndedJobs is how many ended jobs are kept, the newest ones, for people to see.
+	MaxEndedJobs = 64
+	// MaxJobNotes bounds the blockers, and the quarantined items, of one job.
+	MaxJobNotes = 64
+)
+
+// Jobs returns all jobs by id. Rows are shared and never change.
+func (c *State) Jobs() []*messages.JobRow {
+	return slices.SortedFunc(maps.Values(c.JobByID), func(a, b *messages.JobRow) int { return cmp.Compare(a.Id, b.Id) })
+}
+
+func (c *State) setJob(row *messages.JobRow) {
+	c.JobByID[row.Id] = row
+	c.SetRow(table.IDKey(table.PrefixJob, row.Id), row)
+}
+
+// CreateJob creates a job, or returns the active job that does the same. If the command has a bandwidth limit, that job
+// gets it.
+func (c *State) CreateJob(e core.Entry, create *messages.CreateJob) *messages.CommandResult {
+	if refused := c.checkJob(create); refused != nil {
+		return refused
+	}
+	active := 0
+	for _, j := range c.Jobs() {
+		if !j.Active() {
+			continue
+		}
+		if j.Kind == create.Kind && j.Subject == create.Subject && j.Tier == create.Tier {
+			if create.BytesPerSecond > 0 && create.BytesPerSecond != j.BytesPerSecond {
+				row := proto.CloneOf(j)
+				row.BytesPerSecond, row.ChangedUnixMs = create.BytesPerSecond, e.Cmd.ProposedUnixMs
+				c.setJob(row)
+			}
+			return &messages.CommandResult{Id: j.Id}
+		}
+		active++
+	}
+	if active >= MaxActiveJobs {
+		return refusal.New("jobs_full", "jobs", refusal.Decimal(uint64(active)))
+	}
+	if create.Kind == messages.JobKind_DRAIN {
+		c.drain(create.Subject, true)
+	}
+	c.setJob(&messages.JobRow{
+		Id: e.Index, Kind: create.Kind, State: messages.JobState_RUNNING, Subject: create.Subject, Tier: create.Tier,
+		Cause: create.Cause, CreatedUnixMs: e.Cmd.ProposedUnixMs, ChangedUnixMs: e.Cmd.ProposedUnixMs,
+		TotalBytes: create.TotalBytes, TotalItems: create.TotalItems, BytesPerSecond: create.BytesPerSecond,
+	})
+	c.RecordEvent(e, messages.EventRow_JOB_STARTED, &core.Event{
+		Number: e.Index, JobKind: create.Kind, Worker: create.Subject, Cause: create.Cause,
+	})
+	return &messages.CommandResult{Id: e.Index, Created: true}
+}
+
+func (c *State) checkJob(create *messages.CreateJob) *messages.CommandResult {
+	switch {
+	case create.GetKind() == messages.JobKind_JOB_KIND_UNSPECIFIED || messages.JobKind_name[int32(create.Kind)] == "":
+		return refusal.BadField("kind")
+	case !core.ValidText(create.Subject, core.MaxNameBytes):
+		return refusal.BadField("subject")
+	case !core.ValidText(create.Cause, core.MaxDecisionBytes):
+		return refusal.BadField("cause")
+	case create.Tier != 0 && !core.ValidTier(create.Tier):
+		return refusal.BadField("tier")
+	}
+	if create.Kind == messages.JobKind_REBALANCE {
+		if d := c.Grant().Deny(license.AutoRebalance); d != nil {
+			return c.Unlicensed(d)
+		}
+	}
+	if create.Kind == messages.JobKind_DRAIN {
+		return c.CheckWorker(create.Subject)
+	}
+	return nil
+}
+
+// UpdateJob stores a master's report on a job, and refuses one of an older epoch.
+func (c *State) UpdateJob(e core.Entry, update *messages.UpdateJob) *messages.CommandResult {
+	old := c.JobByID[update.GetId()]
+	switch {
+	case old == nil:
+		return refusal.New("no_job", "job", refusal.Decimal(update.GetId()))
+	case !old.Active():
+		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
+	case update.OwnerGeneration < old.OwnerGeneration ||
+		update.OwnerGeneration == old.OwnerGeneration && update.OwnerTerm < old.OwnerTerm:
+		return refusal.New("stale_term", "term", refusal.Decimal(old.OwnerTerm), "master", "a newer master")
+	case len(update.Blockers) > MaxJobNotes ||
+		slices.ContainsFunc(update.Blockers, func(b string) bool { return !core.ValidText(b, core.MaxDecisionBytes) }):
+		return refusal.BadField("blockers")
+	case len(update.Quarantined) > MaxJobNotes ||
+		slices.ContainsFunc(update.Quarantined, func(q *messages.JobQuarantine) bool {
+			return !core.ValidText(q.Reason, core.MaxDecisionBytes)
+		}):
+		return refusal.BadField("quarantined")
+	}
+	row := proto.CloneOf(old)
+	row.OwnerGeneration, row.OwnerTerm, row.ChangedUnixMs =
+		update.OwnerGeneration, update.OwnerTerm, e.Cmd.ProposedUnixMs
+	row.TotalBytes, row.DoneBytes, row.TotalItems, row.DoneItems =
+		update.TotalBytes, update.DoneBytes, update.TotalItems, update.DoneItems
+	row.PartialBytes = min(update.PartialBytes, update.DoneBytes)
+	row.Blockers, row.Quarantined = update.Blockers, update.Quarantined
+	c.setJob(row)
+	return &messages.CommandResult{Id: row.Id}
+}
+
+// ChangeJobState pauses, resumes or ends a job:
+//
+//	RUNNING ◀──▶ PAUSED
+//	   └── DONE ──┘── CANCELLED, FAILED
+//
+// The master then removes the unfinished copies of a cancelled or failed job.
+func (c *State) ChangeJobState(e core.Entry, change *messages.ChangeJobState) *messages.CommandResult {
+	old := c.JobByID[change.GetId()]
+	switch {
+	case old == nil:
+		return refusal.New("no_job", "job", refusal.Decimal(change.GetId()))
+	case change.To < messages.JobState_RUNNING || change.To > messages.JobState_FAILED:
+		return refusal.BadField("to")
+	case !core.ValidText(change.Cause, core.MaxDecisionBytes):
+		return refusal.BadField("cause")
+	case old.State == change.To:
+		return &messages.CommandResult{Id: old.Id}
+	case !old.Active():
+		return refusal.New("job_ended", "job", refusal.Decimal(old.Id))
+	}
+	if old.Kind == messages.JobKind_DRAIN && change.To == messages.JobState_CANCELLED {
+		c.drain(old.Subject, false)
+	}
+	c.endJob(e, old, change.To)
+	return &messages.CommandResult{Id: old.Id}
+}
+
+// endJob changes the state of a job, and removes the oldest ended jobs if there are too many.
+func (c *State) endJob(e core.Entry, old *messages.JobRow, to messages.JobState) {
+	row := proto.CloneOf(old)
+	row.State, row.ChangedUnixMs = to, e.Cmd.ProposedUnixMs
+	if !row.Active() {
+		row.EndedUnixMs = e.Cmd.ProposedUnixMs
+	}
+	cause := e.Cmd.GetChangeJobState().GetCause()
+	if to == messages.JobState_FAILED {
+		row.Blockers = []string{cause}
+	}
+	c.setJob(row)
+	c.RecordEvent(e, messages.EventRow_JOB_CHANGED, &core.Event{
+		Number: row.Id, JobKind: row.Kind, JobState: to, Worker: row.Subject, Cause: cause,
+	})
+	var ended []uint64
+	for _, j := range c.Jobs() {
+		if !j.Active() {
+			ended = append(ended, j.Id)
+		}
+	}
+	for _, id := range ended[:max(0, len(ended)-MaxEndedJobs)] {
+		delete(c.JobByID, id)
+		c.Remove(table.IDKey(table.PrefixJob, id))
+	}
+}
+
+// SetDraining starts or stops draining a worker.
+func (c *State) SetDraining(e core.Entry, set *messages.SetDraining) *messages.CommandResult {
+	if refused := c.CheckWorker(set.GetNode()); refused != nil {
+		return refused
+	}
+	c.drain(set.Node, set.Draining)
+	if !set.Draining {
+		for _, j := range c.Jobs() {
+			if j.Kind == messages.JobKind_DRAIN && j.Subject == set.Node && j.Active() {
+				c.endJob(e, j, messages.JobState_CANCELLED)
+			}
+		}
+	}
+	return &messages.CommandResult{Version: e.Index}
+}
+
+func (c *State) drain(node string, draining bool) {
+	if w := c.WorkerByNode[node]; w != nil && w.Draining != draining {
+		next := proto.CloneOf(w)
+		next.Draining = draining
+		c.SetWorker(node, next)
+	}
+}

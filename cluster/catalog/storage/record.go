@@ -1,0 +1,65 @@
+package storage
+
+import (
+	"math/bits"
+	"strconv"
+	"strings"
+
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// This file is the account of stored bytes (docs/design.md "Space"). No rule counts bytes itself: set and remove call
+// account whenever a file row or a manifest row changes.
+
+// Record identifies one record of a volume.
+type Record struct{ Volume, Offset, Bytes uint64 }
+
+func RecordAt(e *messages.Extent) Record {
+	return Record{e.GetVolume(), e.GetOffset(), e.GetRecordBytes()}
+}
+
+// Key returns the key of the record's reference row for an owner, which is the key of a file or manifest row. With an
+// empty owner it returns the prefix of all its reference rows.
+func (r Record) Key(owner string) string {
+	var buf [128]byte
+	key := appendOrdered(appendOrdered(appendOrdered(append(buf[:0], table.PrefixReference...), r.Volume), r.Offset),
+		r.Bytes)
+	return string(append(key, owner...))
+}
+
+// appendOrdered appends a number in hex, after a letter for its length, so that byte order is numeric order.
+func appendOrdered(buf []byte, v uint64) []byte {
+	return strconv.AppendUint(append(buf, byte('A'+max(1, (bits.Len64(v)+3)/4))), v, 16)
+}
+
+// ParseReference is the inverse of record.key.
+func ParseReference(key string) (r Record, owner string, ok bool) {
+	owner, ok = strings.CutPrefix(key, table.PrefixReference)
+	for _, field := range []*uint64{&r.Volume, &r.Offset, &r.Bytes} {
+		if !ok || owner == "" || owner[0] <= 'A' || int(owner[0]-'A') >= len(owner) {
+			return r, "", false
+		}
+		end := 1 + int(owner[0]-'A')
+		v, err := strconv.ParseUint(owner[1:end], 16, 64)
+		*field, owner, ok = v, owner[end:], err == nil
+	}
+	return r, owner, ok
+}
+
+// AddLive adds a record to the live bytes of its volume (sign 1), or subtracts it (sign -1).
+func (c *State) AddLive(r Record, sign int64) {
+	v := c.VolumeByID[r.Volume]
+	if v == nil || v.Row.LiveBytes+sign*int64(r.Bytes) < 0 {
+		c.Halt(model.CodeCorrupt, "volume %d does not count the record at %d", r.Volume, r.Offset)
+		return
+	}
+	v.Row.LiveBytes += sign * int64(r.Bytes)
+	v.Row.LiveRecords += sign
+	c.noteCommitted(v.Row, r)
+	if v.Row.EmptiedAt = 0; v.Row.LiveBytes == 0 {
+		v.Row.EmptiedAt = c.Applying
+	}
+	c.VolumeChanged(v)
+}

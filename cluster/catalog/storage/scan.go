@@ -1,0 +1,174 @@
+package storage
+
+import (
+	"slices"
+
+	"tiercel/cluster/archive"
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// After a recovery, volumes hold records that are newer than the catalog. The rules of this file track which bytes
+// those are, until repair has scanned them and stored each record under /lost+found (docs/design.md "Recovery").
+
+const (
+	maxVolumeGaps  = 64      // in one volume; the oldest is forgotten first
+	minRecordBytes = 56      // a smaller gap holds no record
+	LateCommitMs   = 600_000 // how long after its seal a volume may still get commits
+)
+
+// noteCommitted records that a commit refers to a record. Records that it has overtaken become a gap.
+func (c *State) noteCommitted(row *messages.VolumeRow, r Record) {
+	switch {
+	case row.Recovered:
+	case r.Offset >= row.CommittedEnd+minRecordBytes:
+		row.Gaps = append(row.Gaps, &messages.VolumeRange{From: row.CommittedEnd, Below: r.Offset})
+	case r.Offset < row.CommittedEnd:
+		row.Gaps = withoutRange(row.Gaps, r.Offset, r.Offset+r.Bytes)
+	}
+	row.Gaps = row.Gaps[max(0, len(row.Gaps)-maxVolumeGaps):]
+	row.CommittedEnd = max(row.CommittedEnd, r.Offset+r.Bytes)
+}
+
+// withoutRange removes a range from ascending ranges. It drops remainders that are too small for a record.
+func withoutRange(ranges []*messages.VolumeRange, from, below uint64) (out []*messages.VolumeRange) {
+	for _, r := range ranges {
+		if r.Below <= from || r.From >= below {
+			out = append(out, r)
+			continue
+		}
+		if r.From+minRecordBytes <= from {
+			out = append(out, &messages.VolumeRange{From: r.From, Below: from})
+		}
+		if below+minRecordBytes <= r.Below {
+			out = append(out, &messages.VolumeRange{From: below, Below: r.Below})
+		}
+	}
+	return out
+}
+
+// AddUnscanned adds a range to those that the scan must read.
+func AddUnscanned(row *messages.VolumeRow, from, below uint64) {
+	if below < from+minRecordBytes {
+		return
+	}
+	rest := withoutRange(row.Unscanned, from, below)
+	at := slices.IndexFunc(rest, func(r *messages.VolumeRange) bool { return r.From > from })
+	if at < 0 {
+		at = len(rest)
+	}
+	row.Unscanned = slices.Insert(rest, at, &messages.VolumeRange{From: from, Below: below})
+}
+
+func AwaitReports(row *messages.VolumeRow) {
+	row.Recovered = true
+	for _, m := range row.Members {
+		m.Unreported = true
+	}
+}
+
+// rememberScanned keeps how far a volume was scanned when its row is removed. A worker that joins later may have a
+// longer copy, of which only the rest is new.
+func (c *State) rememberScanned(row *messages.VolumeRow) {
+	if row.Recovered {
+		kept := &messages.VolumeRow{SealedEnd: row.SealedEnd, Unscanned: row.Unscanned}
+		c.SetRow(table.IDKey(table.PrefixRecovered, row.Id), kept)
+	}
+}
+
+// AdoptVolume records what a worker has reported of a volume from before a recovery. The volume ends where its longest
+// copy ends. That is safe because all copies have the same bytes at the same offsets.
+func (c *State) AdoptVolume(e core.Entry, adopt *messages.AdoptVolume) *messages.CommandResult {
+	if field := c.badAdoption(adopt); field != "" {
+		return refusal.BadField(field)
+	}
+	ref, v := adopt.Copies[0], c.VolumeByID[adopt.Volume]
+	if refused := c.CheckWorker(ref.Node); refused != nil {
+		return refused
+	}
+	if v == nil {
+		if v = c.volumeOfCopy(e, adopt); v == nil {
+			return &messages.CommandResult{Id: adopt.Volume}
+		}
+	}
+	row := v.Row
+	m := row.MemberOn(ref.Node)
+	switch {
+	case !row.Recovered || row.State != messages.VolumeState_SEALED:
+		return refuseState(row)
+	case m == nil && (ref.ReplicaGen == 0 || len(row.Members) >= 2*core.MaxReplicas):
+		return refusal.BadField("copies")
+	case m == nil:
+		row.Members = append(row.Members, &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen})
+	case ref.ReplicaGen == 0 || ref.ReplicaGen == m.ReplicaGen:
+		m.Unreported, m.Absent = false, ref.ReplicaGen == 0
+	default:
+		row.Members[slices.Index(row.Members, m)] = &messages.VolumeMember{Node: ref.Node, ReplicaGen: ref.ReplicaGen}
+	}
+	if archive.Extends(row, adopt.Generation, adopt.End) {
+		AddUnscanned(row, row.SealedEnd, adopt.End)
+		row.Generation, row.SealedEnd, row.Digest = adopt.Generation, max(row.SealedEnd, adopt.End), nil
+		for _, m := range row.Members {
+			m.Verified, m.Fenced = false, false
+		}
+	}
+	c.VolumeChanged(v)
+	return &messages.CommandResult{Id: row.Id, Created: true}
+}
+
+// badAdoption returns the first field that is not valid, or "".
+func (c *State) badAdoption(adopt *messages.AdoptVolume) string {
+	switch {
+	case adopt.GetVolume() >= c.ClusterRow.NextVolume:
+		return "volume"
+	case len(adopt.Copies) != 1 || adopt.Copies[0].GetReplicaGen() >= c.ClusterRow.AdoptBelow:
+		return "copies"
+	case adopt.Copies[0].GetReplicaGen() == 0 != (adopt.Generation == 0):
+		return "generation"
+	case adopt.Generation != 0 && !core.ValidTier(adopt.Tier):
+		return "tier"
+	case adopt.End > core.MaxVolumeBytes:
+		return "end"
+	case !core.ValidText(adopt.Cause, core.MaxDecisionBytes):
+		return "cause"
+	}
+	return ""
+}
+
+// volumeOfCopy adds the row of a volume that was created after the recovered state, or that was dropped before this
+// copy was reported. It returns nil if the copy has nothing to scan.
+func (c *State) volumeOfCopy(e core.Entry, adopt *messages.AdoptVolume) *Volume {
+	row, key := &messages.VolumeRow{}, table.IDKey(table.PrefixRecovered, adopt.Volume)
+	dropped := c.Get(key, row)
+	_, _, unscanned := row.NextUnscanned()
+	if adopt.Generation == 0 || !dropped && !MayBeData(c.ClusterRow, adopt.Volume) ||
+		adopt.End <= row.SealedEnd && !unscanned {
+		return nil
+	}
+	row.Id, row.Tier, row.Generation = adopt.Volume, adopt.Tier, adopt.Generation
+	row.State = messages.VolumeState_SEALED
+	row.Recovered, row.Decision, row.CreatedAt, row.SealedUnixMs = true, adopt.Cause, e.Index, e.Cmd.ProposedUnixMs
+	if !c.Grant().Replicates(model.Tier(adopt.Tier)) {
+		row.LicensedCopies = 1
+	}
+	v := &Volume{Row: row}
+	c.AddVolume(v)
+	return v
+}
+
+// MarkScanned records that the records of a range are under /lost+found.
+func (c *State) MarkScanned(mark *messages.MarkScanned) *messages.CommandResult {
+	v := c.VolumeByID[mark.GetVolume()]
+	switch {
+	case v == nil:
+		return refusal.New("no_volume", "volume", refusal.Decimal(mark.GetVolume()))
+	case mark.From >= mark.Below || mark.Below > v.Row.SealedEnd:
+		return refusal.BadField("below")
+	}
+	v.Row.Unscanned = withoutRange(v.Row.Unscanned, mark.From, mark.Below)
+	c.VolumeChanged(v)
+	return volumeResult(v.Row)
+}

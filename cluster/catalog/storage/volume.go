@@ -1,0 +1,270 @@
+package storage
+
+import (
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/inventory"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Volume is a cached volume row. The row decides to which content of the volume a commit may refer (docs/design.md
+// "Volumes"):
+//
+//	         ReopenVolume (generation+1)
+//	            ┌──┐
+//	CreateVolume▼  │    SealVolume, or ReopenVolume that finds bytes missing
+//	──────────▶ OPEN ──────────────────────────────────────▶ SEALED
+//	                                                            │ RetireVolume
+//	              no row ◀───────────────────────────────── RETIRING
+//	                        DropVolume, when its content is not used any more
+//
+// A commit may refer to an OPEN volume from generation_start on, to a SEALED one up to sealed_end, and to a RETIRING
+// one not at all. It must name the volume's present generation.
+type Volume struct {
+	table.Marks
+	Row    *messages.VolumeRow
+	shared *messages.VolumeRow // copy for readers; nil if the row has changed since
+
+	// As of the end of the last batch that changed the row:
+	changedAt uint64 // the log index; 0 if there was none since the catalog was loaded
+	share     inventory.Share
+	nodes     []string
+}
+
+func (v *Volume) Key() string                   { return table.IDKey(table.PrefixVolume, v.Row.Id) }
+func (v *Volume) Encoded(c *table.State) string { return c.Encode(v.Row) }
+
+// view returns a copy of the row for readers, which never changes.
+func (v *Volume) view() *messages.VolumeRow {
+	if v.shared == nil {
+		v.shared = proto.CloneOf(v.Row)
+	}
+	return v.shared
+}
+
+// VolumeChanged marks a volume's row as changed.
+func (c *State) VolumeChanged(v *Volume) {
+	v.shared = nil
+	c.Touch(v)
+}
+
+// AddVolume adds a volume to the cache.
+func (c *State) AddVolume(v *Volume) {
+	c.VolumeByID[v.Row.Id] = v
+	c.volumeIndex.add(v)
+	at, _ := slices.BinarySearch(c.VolumeIDs, v.Row.Id)
+	c.VolumeIDs = slices.Insert(c.VolumeIDs, at, v.Row.Id)
+	for _, lost := range v.Row.Lost {
+		c.LostAt = max(c.LostAt, lost.LoggedAt)
+	}
+}
+
+// CreateVolume creates an open volume. Volume ids and replica generations come from counters in the cluster row and are
+// never used again.
+func (c *State) CreateVolume(e core.Entry, create *messages.CreateVolume) *messages.CommandResult {
+	if !core.ValidTier(create.GetTier()) {
+		return refusal.BadField("tier")
+	}
+	if !core.ValidNames(create.GetMembers(), core.MaxReplicas) {
+		return refusal.BadField("members")
+	}
+	if !core.ValidText(create.GetDecision(), core.MaxDecisionBytes) {
+		return refusal.BadField("decision")
+	}
+	single := !c.Grant().Replicates(model.Tier(create.Tier))
+	if single && len(create.Members) > 1 {
+		return c.Unlicensed(c.Grant().DenyCopies(model.Tier(create.Tier)))
+	}
+	cluster := c.NextCluster()
+	row := &messages.VolumeRow{
+		Id:         cluster.NextVolume,
+		Tier:       create.Tier,
+		State:      messages.VolumeState_OPEN,
+		Generation: 1,
+		Decision:   create.Decision,
+		Large:      create.Large,
+		CreatedAt:  e.Index,
+	}
+	if single {
+		row.LicensedCopies = 1
+	}
+	cluster.NextVolume++
+	for _, node := range create.Members {
+		row.Members = append(row.Members, &messages.VolumeMember{
+			Node: node, ReplicaGen: cluster.NextReplicaGen, Verified: true,
+		})
+		cluster.NextReplicaGen++
+	}
+	c.SetCluster(cluster)
+	v := &Volume{Row: row}
+	c.AddVolume(v)
+	c.Touch(v)
+	return volumeResult(row)
+}
+
+// SealVolume ends appends. The volume then ends where all fenced copies end, but not before the last commit. Sealing it
+// again changes nothing.
+func (c *State) SealVolume(e core.Entry, seal *messages.SealVolume) *messages.CommandResult {
+	v, refused := c.volumeAt(seal.GetVolume(), seal.GetGeneration())
+	if refused != nil {
+		return refused
+	}
+	if seal.SurvivorEnd > core.MaxVolumeBytes {
+		return refusal.BadField("survivor_end")
+	}
+	if len(seal.Digest) > core.MaxNameBytes {
+		return refusal.BadField("digest")
+	}
+	if len(seal.Fenced) > core.MaxReplicas {
+		return refusal.BadField("fenced")
+	}
+	switch v.Row.State {
+	case messages.VolumeState_OPEN:
+		v.Row.State, v.Row.SealedUnixMs = messages.VolumeState_SEALED, e.Cmd.ProposedUnixMs
+		v.Row.SealedEnd = max(v.Row.CommittedEnd, seal.SurvivorEnd)
+		// If the copies are shorter than what was committed, they are damaged, and their digest is not that of the
+		// volume.
+		whole := seal.SurvivorEnd == v.Row.SealedEnd && len(seal.Digest) > 0
+		if whole {
+			v.Row.Digest = append([]byte(nil), seal.Digest...)
+		}
+		for _, m := range v.Row.Members {
+			m.Verified = whole && slices.Contains(seal.Intact, m.Node)
+			if i := slices.IndexFunc(seal.Fenced,
+				func(f *messages.FencedCopy) bool { return f.Node == m.Node }); i >= 0 {
+				m.Fenced, m.FencedEnd = true, seal.Fenced[i].End
+			}
+		}
+		c.VolumeChanged(v)
+		c.dropLeft(e, v)
+	case messages.VolumeState_SEALED:
+	default:
+		return refuseState(v.Row)
+	}
+	return volumeResult(v.Row)
+}
+
+// ReopenVolume lets the only member of a volume append again after its restart. The volume gets a new generation, so
+// that no in-flight commit can refer to reused offsets.
+//
+// If the member has recovered less than was committed, the missing range is recorded as lost, and the volume is sealed
+// at the recovered end. Appending at the old end would leave a hole, and appending below it would put other content
+// where files expect their own.
+func (c *State) ReopenVolume(e core.Entry, reopen *messages.ReopenVolume) *messages.CommandResult {
+	v, refused := c.volumeAt(reopen.GetVolume(), reopen.GetGeneration())
+	if refused != nil {
+		return refused
+	}
+	row, recovered := v.Row, reopen.RecoveredEnd
+	switch {
+	case recovered > core.MaxVolumeBytes:
+		return refusal.BadField("recovered_end")
+	case row.State != messages.VolumeState_OPEN:
+		return refuseState(row)
+	case len(row.Members) != 1:
+		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
+	case recovered >= row.CommittedEnd:
+		row.Generation++
+		row.GenerationStart = recovered
+	default:
+		row.State = messages.VolumeState_SEALED
+		row.SealedEnd, row.SealedUnixMs = recovered, e.Cmd.ProposedUnixMs
+		// Like every other copy, this one counts as whole only after VerifyMember.
+		row.Members[0].Verified = false
+		c.lose(e, row, recovered)
+	}
+	c.VolumeChanged(v)
+	return volumeResult(row)
+}
+
+// TruncateVolume records what the only member of a sealed volume has lost.
+func (c *State) TruncateVolume(e core.Entry, cut *messages.TruncateVolume) *messages.CommandResult {
+	v, refused := c.volumeAt(cut.GetVolume(), cut.GetGeneration())
+	if refused != nil {
+		return refused
+	}
+	row := v.Row
+	switch {
+	case row.State == messages.VolumeState_OPEN:
+		return refuseState(row)
+	case len(row.Members) != 1:
+		return refusal.New("many_members", "volume", refusal.Decimal(row.Id), "members", strconv.Itoa(len(row.Members)))
+	case row.Members[0].Node != cut.Node || row.Members[0].ReplicaGen != cut.ReplicaGen || row.Members[0].Verified:
+		return refusal.New("no_member", "volume", refusal.Decimal(row.Id), "node", cut.Node)
+	case cut.End >= row.SealedEnd:
+		return volumeResult(row) // nothing is missing
+	}
+	if cut.End < row.CommittedEnd {
+		c.lose(e, row, cut.End)
+	}
+	row.SealedEnd, row.Digest = cut.End, nil
+	c.VolumeChanged(v)
+	return volumeResult(row)
+}
+
+// volumeAt returns a volume for a command that names its generation.
+func (c *State) volumeAt(id, generation uint64) (*Volume, *messages.CommandResult) {
+	v := c.VolumeByID[id]
+	if v == nil {
+		return nil, refusal.New("no_volume", "volume", refusal.Decimal(id))
+	}
+	if v.Row.Generation != generation {
+		return nil, refusal.New("stale_generation", "volume", refusal.Decimal(id), "generation",
+			refusal.Decimal(v.Row.Generation),
+			"state", StateName(v.Row.State))
+	}
+	return v, nil
+}
+
+// volumeResult returns the result of a volume command: id, generation and its first offset, tier, and the state with
+// its facts in the details.
+func volumeResult(row *messages.VolumeRow) *messages.CommandResult {
+	res := &messages.CommandResult{
+		Id: row.Id, Generation: row.Generation, Offset: row.GenerationStart, Tier: row.Tier,
+		Details: map[string]string{"state": StateName(row.State)},
+	}
+	if row.State != messages.VolumeState_OPEN {
+		res.Details["sealed_end"] = refusal.Decimal(row.SealedEnd)
+	}
+	if n := len(row.Lost); n > 0 {
+		res.Details["lost_from"] = refusal.Decimal(row.Lost[n-1].From)
+		res.Details["lost_to"] = refusal.Decimal(row.Lost[n-1].To)
+	}
+	return res
+}
+
+func refuseState(row *messages.VolumeRow) *messages.CommandResult {
+	return refusal.New("volume_state", "volume", refusal.Decimal(row.Id), "state", StateName(row.State))
+}
+
+// StateName returns a state as results name it.
+func StateName(s messages.VolumeState) string {
+	switch s {
+	case messages.VolumeState_OPEN:
+		return "open"
+	case messages.VolumeState_SEALED:
+		return "sealed"
+	case messages.VolumeState_RETIRING:
+		return "retiring"
+	}
+	return "unknown"
+}
+
+// Volume returns a volume's row, which is shared and never changes.
+func (c *State) Volume(id uint64) (*messages.VolumeRow, bool) {
+	v := c.VolumeByID[id]
+	if v == nil {
+		return nil, false
+	}
+	return v.view(), true
+}
+
+// Volumes returns the rows of all volumes by id. They are shared and never change.
+func (c *State) Volumes() []*messages.VolumeRow { return c.volumeRows(c.VolumeIDs) }

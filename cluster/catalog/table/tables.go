@@ -1,0 +1,141 @@
+package table
+
+import (
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/messages"
+)
+
+// The tables of the catalog. messages/rows.proto describes their keys and rows. Loading, Verify, the index and the work
+// budget follow these declarations.
+var (
+	Files           = declare[messages.FileRow](PrefixFile, large)
+	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
+	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
+	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, large)
+
+	Events           = declare[messages.EventRow](PrefixEvent, small)
+	Workers          = declare[messages.WorkerRow](PrefixWorker, small)
+	Jobs             = declare[messages.JobRow](PrefixJob, small)
+	Volumes          = declare[messages.VolumeRow](PrefixVolume, small)
+	RecoveredVolumes = declare[messages.VolumeRow](PrefixRecovered, small)
+	Tenants          = declare[messages.TenantRow](PrefixTenant, small)
+	Sessions         = declare[messages.SessionRow](PrefixSession, small)
+	Uploads          = declare[messages.UploadRow](PrefixUpload, small)
+	VersioningRules  = declare[messages.VersioningRow](PrefixRule, small)
+	ExpiredVersions  = declare[messages.ExpiredRow](PrefixExpired, small)
+	LifecycleRules   = declare[messages.LifecycleRule](PrefixLifecycle, small)
+	Links            = declare[messages.LinkRow](PrefixLink, small)
+
+	// Secondary indexes, counters and queues, whose values are not of one message type.
+	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixAge)
+	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
+	_ = declareUntyped(small, PrefixGarbage, PrefixScan)
+)
+
+// class says where the rows of a table are kept.
+type class uint8
+
+const (
+	undeclared  class = iota
+	small             // in memory; all rows are read when a node starts
+	large             // only on disk, because the table grows with files or requests
+	largeCached       // large, and written back at the end of a batch
+)
+
+type declaration struct {
+	class  class
+	newRow func() proto.Message // nil for an untyped table
+}
+
+// declared has the tables by the first byte of their keys.
+var declared [256]declaration
+
+func declareUntyped(c class, prefixes ...string) struct{} {
+	for _, prefix := range prefixes {
+		if len(prefix) != 2 || prefix[1] != '/' || declared[prefix[0]].class != undeclared {
+			panic("the table prefix " + prefix + " is taken, or is not one character and a slash")
+		}
+		declared[prefix[0]].class = c
+	}
+	return struct{}{}
+}
+
+func declare[T any, R message[T]](prefix string, c class) Table[T, R] {
+	declareUntyped(c, prefix)
+	declared[prefix[0]].newRow = func() proto.Message { return R(new(T)) }
+	return Table[T, R]{prefix}
+}
+
+func classOf(key string) class {
+	if len(key) < 2 || key[1] != '/' {
+		return undeclared
+	}
+	return declared[key[0]].class
+}
+
+// Known reports whether a key belongs to a table.
+func Known(key string) bool { return classOf(key) != undeclared }
+
+// NewRow returns an empty row of a key's table, or nil if the table is unknown or untyped.
+func NewRow(key string) proto.Message {
+	if !Known(key) || declared[key[0]].newRow == nil {
+		return nil
+	}
+	return declared[key[0]].newRow()
+}
+
+// Large returns the key prefixes, in order, of the tables that grow with files or requests.
+func Large() (prefixes []string) {
+	for first, d := range declared {
+		if d.class >= large {
+			prefixes = append(prefixes, string([]byte{byte(first), '/'}))
+		}
+	}
+	return prefixes
+}
+
+type message[T any] interface {
+	*T
+	proto.Message
+}
+
+// Layer is the state of any layer of the catalog.
+type Layer interface{ Tables() *State }
+
+// Tables returns this layer of a higher state.
+func (c *State) Tables() *State { return c }
+
+// Table is a set of rows of one type, ordered by name. A row's key is the table's prefix followed by its name.
+type Table[T any, R message[T]] struct{ Prefix string }
+
+// Get returns a copy of a row, or nil. A damaged row halts the catalog.
+func (t Table[T, R]) Get(c Layer, name string) R {
+	key := t.Prefix + name
+	value, found := c.Tables().Value(key)
+	if !found {
+		return nil
+	}
+	if row := R(new(T)); c.Tables().Decode(key, value, row) {
+		return row
+	}
+	return nil
+}
+
+// Put stores a row.
+func (t Table[T, R]) Put(c Layer, name string, row R) { c.Tables().SetRow(t.Prefix+name, row) }
+
+// Delete removes a row, and reports whether it existed.
+func (t Table[T, R]) Delete(c Layer, name string) bool { return c.Tables().Remove(t.Prefix + name) }
+
+// Scan calls fn in order for the rows whose names have a prefix and are at least from, until fn returns false. fn must
+// not read or write rows.
+func (t Table[T, R]) Scan(c Layer, prefix, from string, fn func(name string, row R) bool) {
+	end, _ := Successor(t.Prefix + prefix)
+	c.Tables().AscendRange(t.Prefix+max(prefix, from), end, func(key, value string) bool {
+		row := R(new(T))
+		return c.Tables().Decode(key, value, row) && fn(strings.TrimPrefix(key, t.Prefix), row)
+	})
+}

@@ -1,0 +1,209 @@
+package versions
+
+import (
+	"cmp"
+	"math"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// MaxRowsPerPage bounds the rows that one page of a moment reads. Such a page may be empty although more follow.
+const MaxRowsPerPage = 10_000
+
+// FilePage answers a List of files, versions or versioning rules. A moment at which versioning did not keep all files
+// below the prefix is refused with conflict.
+func (c *State) FilePage(m *messages.List) *messages.ListReply {
+	reply := &messages.ListReply{}
+	h := history{c: c, m: m, reply: reply, groups: namespace.Lister{Prefix: m.Prefix, Delimiter: m.Delimiter}}
+	switch {
+	case m.Of == messages.List_RULES:
+		expired := c.ExpiredOf(m.Tenant)
+		for _, rule := range c.Rules(m.Tenant, cmp.Or(m.Prefix, "/")) {
+			rule = proto.CloneOf(rule)
+			rule.KeepSeconds = c.Lifecycle[m.Tenant].For(rule.Prefix).KeepSeconds
+			rule.CompleteStamp = max(rule.CompleteStamp, expiredBefore(expired, rule.Prefix, math.MaxUint64))
+			rule.Lock = c.LockRuleFor(m.Tenant, rule.Prefix)
+			reply.Rules = append(reply.Rules, rule)
+		}
+	case m.Of == messages.List_FILES && m.DirectoryFile == "":
+		reply.Files, reply.Prefixes, reply.Next = c.List(m.Tenant, m.Prefix, m.Delimiter, m.After, int(m.Limit))
+	case m.Of == messages.List_MOMENT:
+		var err error
+		if h.stamp, err = c.moment(m); err != nil {
+			return &messages.ListReply{Error: messages.FromError(err)}
+		}
+		reply.AtUnixUs = int64(h.stamp) | math.MinInt64
+		h.walk()
+	default:
+		h.walk()
+	}
+	return reply
+}
+
+// moment returns the stamp for a time, if every file that was below the prefix then is still kept.
+func (c *State) moment(m *messages.List) (uint64, error) {
+	tenant, prefix := m.Tenant, cmp.Or(m.Prefix, "/")
+	paths := prefix
+	if m.OnePath {
+		paths += namespace.OldEnd
+	}
+	if c.RuleFor(tenant, prefix) == nil {
+		return 0, model.Errorf(model.CodeConflict, "list",
+			"%s keeps no old versions, so it cannot be read as of one moment; switch them on with: "+
+				"tiercel versioning enable DIR", prefix)
+	}
+	expired := c.ExpiredOf(tenant)
+	stamp, err := stampAt(c.TenantByName[tenant].Row.VersionClock, expired.Spans, m.AtUnixUs)
+	if err != nil {
+		return 0, err
+	}
+	complete := expiredBefore(expired, paths, stamp)
+	for _, rule := range c.Rules(tenant, paths) {
+		if complete = max(complete, rule.CompleteStamp); !namespace.Enabled(rule) {
+			return 0, model.Errorf(model.CodeConflict, "list",
+				"versioning of %s is suspended, so it cannot be read as of one moment; read single versions instead",
+				rule.Prefix)
+		}
+	}
+	if stamp < complete {
+		return 0, model.Errorf(model.CodeConflict, "list",
+			"%s has all versions only since %s: some of the moment asked for were not kept, have expired or were "+
+				"deleted; "+
+				"ask for a later moment, or for single versions", prefix,
+			messages.StampTime(complete).Format(time.RFC3339Nano))
+	}
+	return stamp, nil
+}
+
+// history builds one page from current files and old versions. It walks over names: a name is a path, except that the
+// name of a List.directory_file is its directory.
+type history struct {
+	c      *State
+	m      *messages.List
+	reply  *messages.ListReply
+	groups namespace.Lister
+	stamp  uint64 // of a moment
+}
+
+// noMoreVersions, as the id below which a walk continues, ends the versions of a name.
+const noMoreVersions = 1
+
+// walk fills the page. Its position is a name and an id, with the meaning of List.after and List.after_version.
+func (h *history) walk() {
+	m, reply := h.m, h.reply
+	room := min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)
+	after, below := m.After, m.AfterVersion
+	for range MaxRowsPerPage {
+		name, row := h.next(after, below)
+		if row == nil {
+			return
+		}
+		listed, next := h.selectRow(row)
+		listed = listed && !(m.Of == messages.List_MOMENT && model.InStaging(name)) // staged files have no history
+		if listed && room == 0 {
+			break
+		}
+		newest := name != after || len(reply.Files) == 0 && h.isNewest(name, row)
+		if after, below = name, next; !listed {
+			continue
+		}
+		room--
+		if group := h.groups.Group(name); group != "" {
+			reply.Prefixes = append(reply.Prefixes, group)
+			after, below = group, 0
+		} else {
+			reply.Files = append(reply.Files, &messages.ListedFile{Path: name, Row: row, Newest: newest})
+		}
+	}
+	reply.Next, reply.NextVersion = after, below
+}
+
+func (h *history) isNewest(name string, row *messages.FileRow) bool {
+	return h.c.Newest(h.m.Tenant, h.pathOf(name)).VersionID() == row.VersionID()
+}
+
+// selectRow reports whether a row belongs on the page, and returns the id below which the versions of its name
+// continue.
+func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
+	switch {
+	case h.m.Of == messages.List_VERSIONS:
+		return true, row.VersionID()
+	case h.m.Of != messages.List_MOMENT:
+		return !row.Old(), noMoreVersions
+	case row.StoredStamp > h.stamp:
+		return false, row.VersionID()
+	}
+	return !row.DeleteMarker && (row.ReplacedStamp == 0 || row.ReplacedStamp > h.stamp), noMoreVersions
+}
+
+// next returns the row after a position, or nil at the end.
+func (h *history) next(after string, below uint64) (name string, row *messages.FileRow) {
+	if below > noMoreVersions && strings.HasPrefix(after, cmp.Or(h.m.Prefix, "/")) {
+		if row := h.c.VersionBefore(h.m.Tenant, h.pathOf(after), below); row != nil {
+			return after, row
+		}
+	}
+	from := after + namespace.PastPath
+	if group := h.groups.Group(after); group != "" && below == 0 {
+		from, _ = table.Successor(group) // UTF-8 has no byte 0xff, so there is one
+	}
+	name = h.firstName(max(from, h.m.Prefix, "/"))
+	if name == "" || !strings.HasPrefix(name, h.m.Prefix) || h.m.OnePath && name != h.m.Prefix {
+		return "", nil
+	}
+	return name, h.c.Newest(h.m.Tenant, h.pathOf(name))
+}
+
+func (h *history) pathOf(name string) string {
+	if strings.HasSuffix(name, "/") {
+		return name + h.m.DirectoryFile
+	}
+	return name
+}
+
+// firstName returns the lowest name that is at least from, or "".
+func (h *history) firstName(from string) string {
+	marker := h.m.DirectoryFile
+	for path := h.firstPath(from); path != ""; path = h.firstPath(path + namespace.PastPath) {
+		if marker == "" {
+			return path
+		}
+		// The name of a directory comes before all its files, although the path of its marker may not.
+		for i := range len(path) {
+			dir := path[:i+1]
+			if path[i] == '/' && dir >= from && path[i+1:] <= marker && h.firstPath(dir+marker) == dir+marker {
+				return dir
+			}
+		}
+		if !strings.HasSuffix(path, "/"+marker) {
+			return path
+		}
+	}
+	return ""
+}
+
+// firstPath returns the lowest path that is at least from and has a row that the listing looks at, or "".
+func (h *history) firstPath(from string) string {
+	under := func(space string) (path string) {
+		if key, _ := h.c.Seek(namespace.FileKey(h.m.Tenant, space+from)); strings.HasPrefix(key,
+			namespace.FileKey(h.m.Tenant, space+"/")) {
+			_, path = namespace.SplitFileKey(key[len(table.PrefixFile):])
+		}
+		return path
+	}
+	current := under("")
+	if h.m.Of == messages.List_FILES {
+		return current
+	}
+	if old := under(namespace.OldBegin); current == "" || old != "" && old < current {
+		return old
+	}
+	return current
+}

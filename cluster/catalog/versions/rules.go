@@ -1,0 +1,123 @@
+package versions
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Rules returns the versioning rule that applies to a prefix, if there is one, and then the rules below it in byte
+// order. The rows are shared and never change.
+func (c *State) Rules(tenant, prefix string) (rules []*messages.VersioningRow) {
+	if rule := c.RuleFor(tenant, prefix); rule != nil {
+		rules = append(rules, rule)
+	}
+	for _, below := range slices.Sorted(maps.Keys(c.Versioning[tenant])) {
+		if below != prefix && strings.HasPrefix(below, prefix) {
+			rules = append(rules, c.Versioning[tenant][below])
+		}
+	}
+	return rules
+}
+
+// SetVersioning creates, changes or removes the rule of a directory.
+func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messages.CommandResult {
+	tenant, prefix := set.GetTenant(), set.GetPrefix()
+	switch {
+	case model.CheckTenant(tenant) != nil:
+		return refusal.New("bad_tenant")
+	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil ||
+		strings.HasPrefix(prefix, model.RecordsDir) || model.InStaging(prefix) && set.State != 0:
+		return refusal.New("bad_prefix")
+	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
+		return refusal.BadField("state")
+	case set.KeepSeconds > model.MaxKeepSeconds:
+		return refusal.TooLarge("keep_seconds", model.MaxKeepSeconds)
+	}
+	switch refused := c.checkLockRule(set); {
+	case refused != nil:
+		return refused
+	case set.State == messages.VersioningState_VERSIONING_OFF:
+		return c.removeRule(e, tenant, prefix)
+	case c.Versioning[tenant][prefix] == nil && len(c.Versioning[tenant]) >= core.MaxRulesPerTenant:
+		return refusal.New("rules_full", "rules", strconv.Itoa(core.MaxRulesPerTenant))
+	}
+	before := c.RuleFor(tenant, prefix)
+	rule := &messages.VersioningRow{
+		Prefix: prefix, State: set.State,
+		CompleteStamp: c.completeStamp(e, tenant, before),
+		Lock:          cmp.Or(proto.CloneOf(set.Lock), c.Versioning[tenant][prefix].GetLock()),
+	}
+	if set.SetKeep {
+		c.SetKeep(tenant, prefix, new(set.KeepSeconds))
+	}
+	c.setRule(tenant, rule)
+	c.NoteEdit(e, tenant)
+	return &messages.CommandResult{Version: e.Index}
+}
+
+// completeStamp returns since when a rule has kept every version: now, unless it is enabled. The rule may be nil.
+func (c *State) completeStamp(e core.Entry, tenant string, rule *messages.VersioningRow) uint64 {
+	if namespace.Enabled(rule) {
+		return rule.CompleteStamp
+	}
+	return c.NextStamp(e, tenant)
+}
+
+// removeRule hands a directory over to the rule above it. Without such a rule it must have no old versions.
+func (c *State) removeRule(e core.Entry, tenant, prefix string) *messages.CommandResult {
+	rule := c.Versioning[tenant][prefix]
+	if rule == nil {
+		return &messages.CommandResult{Version: e.Index}
+	}
+	old := namespace.FileKey(tenant, namespace.OldBegin+prefix)
+	if above := c.RuleFor(tenant, strings.TrimSuffix(prefix, "/")); above != nil {
+		c.completeFrom(tenant, above, c.completeStamp(e, tenant, rule))
+	} else if key, _ := c.Seek(old); strings.HasPrefix(key, old) {
+		return refusal.New("has_versions", "prefix", prefix)
+	}
+	c.NoteEdit(e, tenant)
+	c.SetKeep(tenant, prefix, nil)
+	if c.Lifecycle[tenant] != nil {
+		c.Reschedule(namespace.FileKey(tenant, prefix)) // its files may be evicted now
+	}
+	c.Remove(ruleKey(tenant, prefix))
+	if delete(c.Versioning[tenant], prefix); len(c.Versioning[tenant]) == 0 {
+		delete(c.Versioning, tenant)
+	}
+	return &messages.CommandResult{Version: e.Index}
+}
+
+// completeFrom records that a rule lacks versions that were current before a stamp.
+func (c *State) completeFrom(tenant string, rule *messages.VersioningRow, stamp uint64) {
+	if stamp > rule.CompleteStamp {
+		rule = proto.CloneOf(rule)
+		rule.CompleteStamp = stamp
+		c.setRule(tenant, rule)
+	}
+}
+
+func (c *State) setRule(tenant string, rule *messages.VersioningRow) {
+	c.CacheRule(tenant, rule)
+	c.SetRow(ruleKey(tenant, rule.Prefix), rule)
+}
+
+func (c *State) CacheRule(tenant string, rule *messages.VersioningRow) {
+	if c.Versioning[tenant] == nil {
+		c.Versioning[tenant] = map[string]*messages.VersioningRow{}
+	}
+	c.Versioning[tenant][rule.Prefix] = rule
+}
+
+func ruleKey(tenant, prefix string) string { return table.PrefixRule + tenant + "\x00" + prefix }
