@@ -25,6 +25,7 @@ type program struct {
 type compareOptions struct {
 	programs []program // the others are compared with the first
 	works    []work
+	oldWork  []work // if set, the first program runs this one instead
 	dataDir  string
 	rounds   int
 	turn     time.Duration // for which one program works in one round
@@ -63,6 +64,11 @@ func compareCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	flags.Func("work", "`workloads`, separated by commas: "+strings.Join(workKeys(), ", ")+" (default all)",
 		func(text string) (err error) {
 			o.works, err = worksByKey(text)
+			return err
+		})
+	flags.Func("old-work", "the `workload` that --old runs instead, to compare two workloads",
+		func(text string) (err error) {
+			o.oldWork, err = worksByKey(text)
 			return err
 		})
 	flags.IntVar(&o.rounds, "rounds", 40, "in which each program gets one turn; four times as many halve the noise")
@@ -156,7 +162,11 @@ func (o *compareOptions) run(ctx context.Context, w work, dir string) (c compari
 		if p.weed && !w.onWeed() {
 			continue
 		}
-		each, err := startContender(p, w, filepath.Join(dir, strconv.Itoa(i)))
+		own := w
+		if i == 0 && o.oldWork != nil {
+			own = o.oldWork[0]
+		}
+		each, err := startContender(p, own, filepath.Join(dir, strconv.Itoa(i)))
 		if err != nil {
 			return c, err
 		}

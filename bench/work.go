@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ type work struct {
 	files       int    // carried by one request
 	tier        int    // 0: tier 1
 	ndjson      bool   // a batch is NDJSON, not tar
+	keyed       bool   // each request has an Idempotency-Key, as those of our clients do
 }
 
 // works are all workloads. Writes are of tier 1: durable when they are acknowledged.
@@ -34,6 +36,13 @@ var works = []work{
 		ndjson: true},
 	{key: "cluster8m", name: "PUT 8 MiB, three nodes", connections: 3, nodes: 3, size: 8 << 20, files: 1},
 	{key: "cluster4k", name: "PUT 4 KiB, three nodes", connections: 64, nodes: 3, size: 4 << 10, files: 1},
+	{key: "put4kkey", name: "PUT 4 KiB with a key", connections: 64, nodes: 1, size: 4 << 10, files: 1, keyed: true},
+	{key: "batch4kkey", name: "POST /batch, 1,000 × 4 KiB with a key", connections: 1, nodes: 1, size: 4 << 10,
+		files: 1000, keyed: true},
+	{key: "cluster4kkey", name: "PUT 4 KiB with a key, three nodes", connections: 64, nodes: 3, size: 4 << 10,
+		files: 1, keyed: true},
+	{key: "clusterget4k", name: "GET 4 KiB, three nodes", connections: 64, nodes: 3, size: 4 << 10, files: 1,
+		reads: 4000},
 }
 
 func workKeys() []string {
@@ -63,6 +72,9 @@ func (w work) onWeed() bool { return w.nodes == 1 && w.files == 1 }
 // operation is one request; stored are the files that can be read.
 func (w work) operation(set *fileSet, stored []uint64) operation {
 	switch {
+	case w.keyed:
+		w.keyed = false
+		return withKey(w.operation(set, stored))
 	case w.reads > 0:
 		return get(set, stored, 16)
 	case w.ndjson:
@@ -71,4 +83,12 @@ func (w work) operation(set *fileSet, stored []uint64) operation {
 		return putBatch(set, w.files)
 	}
 	return put(set)
+}
+
+// withKey gives each request of an operation a random Idempotency-Key.
+func withKey(op operation) operation {
+	return func(w *worker, n uint64) (int64, string) {
+		w.conn.header = "Idempotency-Key: " + rand.Text() + "\r\n"
+		return op(w, n)
+	}
 }

@@ -2036,15 +2036,13 @@ func (x *UploadRow) GetBegun() uint64 {
 	return 0
 }
 
-// idempotency row: i/<tenant>\0<key>; age row: j/<tenant>\0<log index 16 hex> -> key
+// idempotency row: i/<tenant>\0<p for a PUT, b for a batch><log index 16 hex>
+// A row is found by the encoding of its first two fields.
 type IdempotencyRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	SizeBytes     uint64                 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Crc32C        uint32                 `protobuf:"fixed32,3,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
-	Result        *CommandResult         `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"`
-	Index         uint64                 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
-	Batch         bool                   `protobuf:"varint,6,opt,name=batch,proto3" json:"batch,omitempty"` // it counts in TenantRow.batch_keys
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Key           string                  `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // of a batch: without its last byte, which is the item
+	Tenant        string                  `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Writes        []*IdempotencyRow_Write `protobuf:"bytes,3,rep,name=writes,proto3" json:"writes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2079,46 +2077,25 @@ func (*IdempotencyRow) Descriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
-func (x *IdempotencyRow) GetPath() string {
+func (x *IdempotencyRow) GetKey() string {
 	if x != nil {
-		return x.Path
+		return x.Key
 	}
 	return ""
 }
 
-func (x *IdempotencyRow) GetSizeBytes() uint64 {
+func (x *IdempotencyRow) GetTenant() string {
 	if x != nil {
-		return x.SizeBytes
+		return x.Tenant
 	}
-	return 0
+	return ""
 }
 
-func (x *IdempotencyRow) GetCrc32C() uint32 {
+func (x *IdempotencyRow) GetWrites() []*IdempotencyRow_Write {
 	if x != nil {
-		return x.Crc32C
-	}
-	return 0
-}
-
-func (x *IdempotencyRow) GetResult() *CommandResult {
-	if x != nil {
-		return x.Result
+		return x.Writes
 	}
 	return nil
-}
-
-func (x *IdempotencyRow) GetIndex() uint64 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
-func (x *IdempotencyRow) GetBatch() bool {
-	if x != nil {
-		return x.Batch
-	}
-	return false
 }
 
 // worker row: w/<node>
@@ -3843,6 +3820,82 @@ func (x *ExpiredRow_Gap) GetBeforeStamp() uint64 {
 	return 0
 }
 
+type IdempotencyRow_Write struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Item          uint32                 `protobuf:"varint,1,opt,name=item,proto3" json:"item,omitempty"`
+	PathHash      uint64                 `protobuf:"fixed64,2,opt,name=path_hash,json=pathHash,proto3" json:"path_hash,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	Crc32C        uint32                 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
+	Result        []byte                 `protobuf:"bytes,5,opt,name=result,proto3" json:"result,omitempty"` // an encoded CommandResult
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IdempotencyRow_Write) Reset() {
+	*x = IdempotencyRow_Write{}
+	mi := &file_messages_rows_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IdempotencyRow_Write) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IdempotencyRow_Write) ProtoMessage() {}
+
+func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
+func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{19, 0}
+}
+
+func (x *IdempotencyRow_Write) GetItem() uint32 {
+	if x != nil {
+		return x.Item
+	}
+	return 0
+}
+
+func (x *IdempotencyRow_Write) GetPathHash() uint64 {
+	if x != nil {
+		return x.PathHash
+	}
+	return 0
+}
+
+func (x *IdempotencyRow_Write) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *IdempotencyRow_Write) GetCrc32C() uint32 {
+	if x != nil {
+		return x.Crc32C
+	}
+	return 0
+}
+
+func (x *IdempotencyRow_Write) GetResult() []byte {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -4044,15 +4097,18 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xba\x01\n" +
-	"\x0eIdempotencyRow\x12\x12\n" +
-	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
+	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xfe\x01\n" +
+	"\x0eIdempotencyRow\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
+	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x128\n" +
+	"\x06writes\x18\x03 \x03(\v2 .tiercel.v1.IdempotencyRow.WriteR\x06writes\x1a\x87\x01\n" +
+	"\x05Write\x12\x12\n" +
+	"\x04item\x18\x01 \x01(\rR\x04item\x12\x1b\n" +
+	"\tpath_hash\x18\x02 \x01(\x06R\bpathHash\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n" +
-	"\x06crc32c\x18\x03 \x01(\aR\x06crc32c\x121\n" +
-	"\x06result\x18\x04 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
-	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
-	"\x05batch\x18\x06 \x01(\bR\x05batch\"\xad\x04\n" +
+	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
+	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x16\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xad\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -4313,61 +4369,62 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_messages_rows_proto_goTypes = []any{
-	(VolumeState)(0),         // 0: tiercel.v1.VolumeState
-	(VersioningState)(0),     // 1: tiercel.v1.VersioningState
-	(WorkerState)(0),         // 2: tiercel.v1.WorkerState
-	(JobKind)(0),             // 3: tiercel.v1.JobKind
-	(JobState)(0),            // 4: tiercel.v1.JobState
-	(*Extent)(nil),           // 5: tiercel.v1.Extent
-	(*FileRow)(nil),          // 6: tiercel.v1.FileRow
-	(*ObjectLock)(nil),       // 7: tiercel.v1.ObjectLock
-	(*LockRule)(nil),         // 8: tiercel.v1.LockRule
-	(*LinkStamp)(nil),        // 9: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),      // 10: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),     // 11: tiercel.v1.VolumeMember
-	(*LostRange)(nil),        // 12: tiercel.v1.LostRange
-	(*VolumeRow)(nil),        // 13: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),        // 14: tiercel.v1.TenantRow
-	(*FileLimit)(nil),        // 15: tiercel.v1.FileLimit
-	(*VersionClock)(nil),     // 16: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),        // 17: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),    // 18: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),       // 19: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),        // 20: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),       // 21: tiercel.v1.SessionRow
-	(*SessionResult)(nil),    // 22: tiercel.v1.SessionResult
-	(*UploadRow)(nil),        // 23: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),   // 24: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),        // 25: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil), // 26: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),       // 27: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),   // 28: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),        // 29: tiercel.v1.TermStart
-	(*LicenseRow)(nil),       // 30: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),      // 31: tiercel.v1.VolumeRange
-	(*Settings)(nil),         // 32: tiercel.v1.Settings
-	(*JobRow)(nil),           // 33: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),    // 34: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),       // 35: tiercel.v1.StormBrake
-	(*TierRow)(nil),          // 36: tiercel.v1.TierRow
-	(*CommandResult)(nil),    // 37: tiercel.v1.CommandResult
-	nil,                      // 38: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),   // 39: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),   // 40: tiercel.v1.ExpiredRow.Gap
-	nil,                      // 41: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),     // 42: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),  // 43: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),        // 44: tiercel.v1.BackupPin
-	(*Release)(nil),          // 45: tiercel.v1.Release
+	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
+	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
+	(WorkerState)(0),             // 2: tiercel.v1.WorkerState
+	(JobKind)(0),                 // 3: tiercel.v1.JobKind
+	(JobState)(0),                // 4: tiercel.v1.JobState
+	(*Extent)(nil),               // 5: tiercel.v1.Extent
+	(*FileRow)(nil),              // 6: tiercel.v1.FileRow
+	(*ObjectLock)(nil),           // 7: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 8: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 9: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),          // 10: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 11: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 12: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 13: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 14: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 15: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 16: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 17: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 18: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 19: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 20: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 21: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 22: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 23: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 24: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 25: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 26: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 27: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 28: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 29: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 30: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 31: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 32: tiercel.v1.Settings
+	(*JobRow)(nil),               // 33: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 34: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 35: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 36: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 37: tiercel.v1.CommandResult
+	nil,                          // 38: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 39: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 40: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 41: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 42: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),         // 43: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),      // 44: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 45: tiercel.v1.BackupPin
+	(*Release)(nil),              // 46: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
 	38, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	42, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	43, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
 	39, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	9,  // 6: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
 	5,  // 7: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
@@ -4383,11 +4440,11 @@ var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 17: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
 	40, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
 	17, // 19: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	43, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	43, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	44, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	44, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
 	22, // 22: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
 	37, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	37, // 24: tiercel.v1.IdempotencyRow.result:type_name -> tiercel.v1.CommandResult
+	41, // 24: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	2,  // 25: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
 	26, // 26: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	2,  // 27: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
@@ -4399,13 +4456,13 @@ var file_messages_rows_proto_depIdxs = []int32{
 	31, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
 	29, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
 	31, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	44, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	45, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
 	28, // 37: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	3,  // 38: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	4,  // 39: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
 	34, // 40: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	41, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	45, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	42, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	46, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
 	43, // [43:43] is the sub-list for method output_type
 	43, // [43:43] is the sub-list for method input_type
 	43, // [43:43] is the sub-list for extension type_name
@@ -4429,7 +4486,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -21,9 +21,9 @@ const maxFindRows = 1024
 // maxAffectedRows bounds the rows that one FindAffected scans.
 const maxAffectedRows = 2048
 
-// onLookup answers a lookup, or queues it until the catalog has applied MinApplied.
+// onLookup answers a lookup, or queues it until it can be answered.
 func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
-	if c.cat != nil && c.cat.Applied() >= m.MinApplied {
+	if c.canAnswer(ctx, m) {
 		c.answer(ctx, ctx.Sender(), m)
 		return
 	}
@@ -45,7 +45,7 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 
 func (c *Catalog) answerWaiting(ctx *runtime.Context) {
 	c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool {
-		due := c.cat.Applied() >= w.req.MinApplied
+		due := c.canAnswer(ctx, w.req)
 		if due {
 			c.answer(ctx, w.from, w.req)
 		}
@@ -90,10 +90,8 @@ func (c *Catalog) answerHere(ctx *runtime.Context, to *actor.PID, m *messages.Lo
 
 func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *messages.LookupAnswer {
 	switch k := item.Kind.(type) {
-	case *messages.LookupItem_Stat, *messages.LookupItem_Manifest:
+	case *messages.LookupItem_Stat, *messages.LookupItem_Manifest, *messages.LookupItem_List:
 		return files{c.cat}.answer(item)
-	case *messages.LookupItem_List:
-		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_List{List: c.list(k.List)}}
 	case *messages.LookupItem_Status:
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Status{Status: c.status(k.Status)}}
 	case *messages.LookupItem_FindExtents:
@@ -122,12 +120,6 @@ func (c *Catalog) answerItem(ctx *runtime.Context, item *messages.LookupItem) *m
 		}
 	}
 	return &messages.LookupAnswer{}
-}
-
-func (c *Catalog) list(m *messages.List) *messages.ListReply {
-	reply := c.cat.Page(m)
-	reply.Header = messages.ReplyHeader(m.Header)
-	return reply
 }
 
 func (c *Catalog) readLink(ctx *runtime.Context, m *messages.ReadLink) *messages.ReadLinkReply {

@@ -3,10 +3,6 @@ package catalog
 import (
 	"slices"
 
-	"github.com/asynkron/protoactor-go/actor"
-
-	"tiercel/actors/runtime"
-	rules "tiercel/cluster/catalog"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/model"
@@ -14,53 +10,11 @@ import (
 	"tiercel/messages"
 )
 
-// lookedUp is the result of an offloaded lookup. reply is nil if the view has failed.
-type lookedUp struct {
-	waitingLookup
-	reply *messages.LookupReply
-}
-
-// offload answers a lookup of single files from the current view, so that its disk reads delay neither the next batch
-// nor other lookups. It reports whether it has taken the lookup.
-func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) bool {
-	other := func(item *messages.LookupItem) bool { return item.GetStat() == nil && item.GetManifest() == nil }
-	if !c.onDisk || c.offloaded >= maxOffloaded.Get(ctx) || len(m.Items) == 0 || slices.ContainsFunc(m.Items, other) {
-		return false
-	}
-	v := c.cfg.Direct.acquire()
-	if v == nil {
-		return false
-	}
-	c.offloaded++
-	ctx.Offload(func() any {
-		defer v.release()
-		reply := &messages.LookupReply{Header: messages.ReplyHeader(m.Header), Applied: v.Applied()}
-		if v.Read(func(r *rules.ViewReader) {
-			for _, item := range m.Items {
-				reply.Answers = append(reply.Answers, files{r}.answer(item))
-			}
-		}) != nil {
-			reply = nil
-		}
-		return lookedUp{waitingLookup{to, m}, reply}
-	})
-	return true
-}
-
-// onLookedUp sends a reply. After a failure it repeats the lookup with the index itself, where a failure stops the
-// node. If the catalog was replaced meanwhile, the sender repeats it.
-func (c *Catalog) onLookedUp(ctx *runtime.Context, m lookedUp) {
-	if c.offloaded--; m.reply != nil {
-		ctx.SendBulk(m.from, m.reply)
-	} else if c.cat != nil && c.cat.Applied() >= m.req.MinApplied && c.follows(m.req) {
-		c.answerHere(ctx, m.from, m.req)
-	}
-}
-
-// files answers lookups of single files, from the catalog or from a view.
+// files answers lookups of files and listings, from the catalog or from a view.
 type files struct {
 	cat interface {
 		Applied() uint64
+		Page(*messages.List) *messages.ListReply
 		Cluster() *messages.ClusterRow
 		Version(tenant, path string, id uint64) *messages.FileRow
 		Newest(tenant, path string) *messages.FileRow
@@ -70,8 +24,13 @@ type files struct {
 	}
 }
 
-// answer answers a Stat or a ReadManifest.
+// answer answers a Stat, a List or a ReadManifest.
 func (c files) answer(item *messages.LookupItem) *messages.LookupAnswer {
+	if m := item.GetList(); m != nil {
+		reply := c.cat.Page(m)
+		reply.Header = messages.ReplyHeader(m.Header)
+		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_List{List: reply}}
+	}
 	if m := item.GetStat(); m != nil {
 		return &messages.LookupAnswer{Kind: &messages.LookupAnswer_Stat{Stat: c.stat(m)}}
 	}

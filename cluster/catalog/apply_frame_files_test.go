@@ -216,11 +216,8 @@ func (t tree) addGaps() {
 // command repeats an idempotency key.
 func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) bool {
 	t, key := f.tree(file.Tenant), f.cmd.IdempotencyKey
-	if _, repeated := f.valueBefore(t.key("i/", key)); repeated {
+	if key != "" && !t.rememberKey(key) {
 		return false
-	}
-	if key != "" {
-		t.rememberKey(key)
 	}
 	f.mayBelow("m/"+hex16(f.index), "+")
 	old := t.current(file.Path)
@@ -271,19 +268,33 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	t.store(file.Path, want, except)
 }
 
-// rememberKey may add an idempotency key, and evict the oldest of its class if the tenant is at the limit.
-func (t tree) rememberKey(key string) {
-	t.may("t/"+t.tenant, "idempotency_keys batch_keys")
-	t.may(t.key("i/", key), "+")
-	t.mayBelow(t.key("j/", ""), "+ -")
-	rows := rowsBefore[*messages.IdempotencyRow](t.frame, t.key("i/", ""))
-	maps.DeleteFunc(rows, func(_ string, row *messages.IdempotencyRow) bool {
-		return row.Batch != strings.HasPrefix(key, model.BatchKeyMark)
-	})
-	keys := slices.SortedFunc(maps.Keys(rows), func(a, b string) int { return int(rows[a].Index - rows[b].Index) })
-	if len(keys) >= max(1, int(t.cluster().IdempotencyKeysPerTenant)) {
-		t.may(t.key("i/", keys[0]), "-")
+// rememberKey may add an idempotency key, and evict the oldest of its queue while that is at its limit. It returns
+// false if the key is known.
+func (t tree) rememberKey(key string) bool {
+	queue, item := t.key("i/", "p"), uint32(0)
+	if strings.HasPrefix(key, model.BatchKeyMark) {
+		queue, key, item = t.key("i/", "b"), key[:len(key)-1], uint32(key[len(key)-1])
 	}
+	rows, held := rowsBefore[*messages.IdempotencyRow](t.frame, queue), 0
+	for name, row := range rows {
+		held += len(row.Writes)
+		if row.Key != key {
+			continue
+		}
+		if slices.ContainsFunc(row.Writes, func(w *messages.IdempotencyRow_Write) bool { return w.Item == item }) {
+			return false
+		}
+		t.may(queue+name, "writes")
+	}
+	t.may("t/"+t.tenant, "idempotency_keys batch_keys")
+	t.may(queue+hex16(t.index), "+")
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		if held >= int(t.cluster().IdempotencyKeysPerTenant) {
+			t.may(queue+name, "-")
+		}
+		held -= len(rows[name].Writes)
+	}
+	return true
 }
 
 // compose may remove the parts and the record of their upload. The file has the extents of the parts, in order.

@@ -3,6 +3,7 @@ package catalog_test
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -79,7 +80,23 @@ func playSites(t *testing.T, seed uint64, seen map[string]bool) {
 		oneOf(s, subjects...)(s)
 		if step%50 == 0 {
 			require.Empty(t, append(a.c.Verify(), b.c.Verify()...))
+			s.compareListings()
 			s.c = catalog.NewAs(s.ix, nextVersion)
+		}
+	}
+}
+
+// compareListings checks that a view, which lacks most caches, lists the same as the catalog.
+func (s *randomSite) compareListings() {
+	for of := range messages.List_Of_name {
+		for _, dir := range append([]string{"/"}, siteDirs...) {
+			m := &messages.List{
+				Tenant: s.tenant, Of: messages.List_Of(of), Prefix: dir, AtUnixUs: math.MaxInt64,
+				Release: model.LatestRelease, Lifecycle: &messages.SetLifecycle{Prefix: "/other/"},
+			}
+			require.NoError(s.t, s.c.View().Read(func(r *catalog.ViewReader) {
+				require.True(s.t, !catalog.ViewCanList(m) || proto.Equal(s.c.Page(m), r.Page(m)), "%v", m)
+			}))
 		}
 	}
 }

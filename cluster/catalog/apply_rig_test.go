@@ -77,7 +77,17 @@ func (m *memIndex) Range(from, to string, fn func(key, value string) bool) {
 func (m *memIndex) Len() int          { return len(m.keys) }
 func (m *memIndex) Begin()            { m.inBatch = true }
 func (m *memIndex) End()              { m.inBatch = false }
-func (m *memIndex) Snapshot() kv.View { panic("the catalog takes no snapshots") }
+func (m *memIndex) Snapshot() kv.View { return m } // valid until the next write
+func (m *memIndex) Close()            {}
+
+func (m *memIndex) FindByValue(table, prefix string) (key, value string, found bool) {
+	for _, key := range m.keysBelow(table) {
+		if strings.HasPrefix(m.rows[key], prefix) {
+			return key, m.rows[key], true
+		}
+	}
+	return "", "", false
+}
 
 // count is the number of rows under a key prefix.
 func (m *memIndex) count(prefix string) int {

@@ -153,6 +153,7 @@ func (c *Catalog) loadRow(prefix, rest, value string) {
 		row := &messages.TenantRow{}
 		c.state.Decode(prefix+rest, value, row)
 		c.state.TenantByName[rest] = &namespace.Tenant{Name: rest, Row: row}
+		c.state.KeysHeld += row.IdempotencyKeys
 		if row.Limited || row.FileLimit != nil {
 			c.state.LimitedTenants[rest] = true
 		}

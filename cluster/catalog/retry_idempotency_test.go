@@ -1,11 +1,16 @@
 package catalog_test
 
 import (
+	"cmp"
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -55,7 +60,6 @@ func TestIdempotencyKey_TheOldestIsForgottenAtTheCap(t *testing.T) {
 	}
 	r.mustDo(keyed("b", r.put("/b", 10)))
 	assert.Equal(t, 3, r.ix.count("i/"))
-	assert.Equal(t, 3, r.ix.count("j/"))
 	row, _ := r.c.Tenant("default")
 	assert.Equal(t, uint64(3), row.IdempotencyKeys)
 	r.mustDo(keyed("z", r.put("/other", 10))) // z, the oldest, is free again
@@ -90,7 +94,7 @@ func TestIdempotencyKey_CapOfZeroKeepsNone(t *testing.T) {
 func (r *rig) useKeys(mark, letters string) {
 	for _, letter := range letters {
 		put := &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{File: file("/a", 0)}}}
-		r.mustDo(keyed(mark+string(letter), put))
+		r.mustDo(keyed(mark+string(letter)+"A", put))
 	}
 }
 
@@ -98,10 +102,43 @@ func TestIdempotencyKey_BatchesAndPutsDoNotEvictEachOther(t *testing.T) {
 	r := newRig(t) // keeps 3
 	r.useKeys("", "a")
 	r.useKeys(model.BatchKeyMark, "12345")
-	assert.Equal(t, 1, r.ix.count("i/default\x00a"), "the key of the PUT")
+	assert.Equal(t, 1, r.ix.count("i/default\x00p"), "the key of the PUT")
 	r.useKeys("", "bcde")
 	assert.Equal(t, 6, r.ix.count("i/"))
-	r.refuses(model.CodeConflict, keyed(model.BatchKeyMark+"3", r.put("/other", 10)))
-	r.refuses(model.CodeConflict, keyed("c", r.put("/other", 10)))
+	r.refuses(model.CodeConflict, keyed(model.BatchKeyMark+"3A", r.put("/other", 10)))
+	r.refuses(model.CodeConflict, keyed("cA", r.put("/other", 10)))
 	assert.Empty(t, r.c.Verify())
+}
+
+func TestIdempotencyKey_ItemsOfInterleavedBatchesShareRowsAndKeepTheirResults(t *testing.T) {
+	r := newRig(t)
+	keys, first := []string{" xA", " xB", " yA", " xC", " yB"}, map[string]uint64{}
+	r.c.Begin()
+	for _, key := range slices.Concat(keys, keys) {
+		r.index++
+		res, err := r.c.Apply(r.index, keyed(key, r.put("/"+key[1:], 10)))
+		require.NoError(t, err)
+		first[key] = cmp.Or(first[key], r.index)
+		assert.Equal(t, first[key], res.Version, key)
+	}
+	r.c.End()
+	assert.Equal(t, 2, r.ix.count("i/"))
+	r.c = catalog.New(r.ix)
+	for _, key := range keys {
+		assert.Equal(t, first[key], r.mustDo(keyed(key, r.put("/"+key[1:], 10))).Version, key)
+	}
+}
+
+func TestIdempotencyKey_ManyTenantsDisplaceTheKeysOfThoseWithTheMost(t *testing.T) {
+	r := newRig(t) // keeps 3 in a queue, and 75 in all
+	r.mustDo(keyed("k", r.put("/a", 10)))
+	for n := range 40 * 3 {
+		put := keyed(fmt.Sprint(n), r.put("/a", 10))
+		put.GetPutFile().File.Tenant = fmt.Sprint("t", n/3)
+		r.index++
+		_, err := r.c.Apply(r.index, put)
+		require.NoError(t, err)
+	}
+	assert.InDelta(t, 74, r.ix.count("i/"), 1)
+	r.refuses(model.CodeConflict, keyed("k", r.put("/other", 10)))
 }

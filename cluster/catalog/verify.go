@@ -255,8 +255,8 @@ func (a *audit) caches() {
 	if !maps.EqualFunc(c.state.Lifecycle, fresh.state.Lifecycle, sameLifecycle) || c.state.Scans != fresh.state.Scans {
 		a.problem("the lifecycle rules or the count of scans differ from their rows")
 	}
-	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) {
-		a.problem("the tenants with a limit differ from the rows")
+	if !maps.Equal(c.state.LimitedTenants, fresh.state.LimitedTenants) || c.state.KeysHeld != fresh.state.KeysHeld {
+		a.problem("the tenants with a limit or the count of idempotency keys differ from the rows")
 	}
 	if !maps.EqualFunc(c.state.WorkerByNode, fresh.state.WorkerByNode, table.SameRow) {
 		a.problem("the workers differ from their rows")

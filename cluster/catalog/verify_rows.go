@@ -45,8 +45,6 @@ func (a *audit) row(key, value string) {
 		}
 	case table.PrefixIdempotency:
 		a.idempotencyRow(key, rest, value)
-	case table.PrefixAge:
-		a.ageRow(key, rest, value)
 	case table.PrefixShare:
 		if id, ok := table.ParseHex(rest, 16); !ok || a.c.state.Sharers(id) == 0 ||
 			!a.c.state.Exists(namespace.ManifestKey(id, 0)) ||
@@ -218,28 +216,19 @@ func (a *audit) manifestRow(key, rest, value string) {
 	a.extents(key, row.Extents)
 }
 
-// ageRow checks the age of an idempotency key.
-func (a *audit) ageRow(key, rest, value string) {
-	tenant, index, ok := strings.Cut(rest, "\x00")
-	index, batch := strings.CutPrefix(index, namespace.BatchAges)
-	if _, isIndex := table.ParseHex(index, 16); !ok || !isIndex {
-		a.problem("row %q is not that of an age", key)
-	}
-	a.tally.add(pairAge, key+" "+value, -1)
-	namespace.Sum(a.usage, tenant).IdempotencyKeys++
-	if batch {
-		namespace.Sum(a.usage, tenant).BatchKeys++
-	}
-}
-
+// idempotencyRow counts the keys of a row, and checks that it is in the right queue.
 func (a *audit) idempotencyRow(key, rest, value string) {
-	tenant, name, ok := strings.Cut(rest, "\x00")
 	row := &messages.IdempotencyRow{}
-	if !ok || !a.decode(key, value, row) {
-		a.problem("row %q is not that of an idempotency key", key)
+	if !a.decode(key, value, row) {
 		return
 	}
-	a.tally.add(pairAge, namespace.AgeKey(tenant, row)+" "+name, 1)
+	t := namespace.Sum(a.usage, row.Tenant)
+	t.IdempotencyKeys += uint64(len(row.Writes))
+	if strings.HasPrefix(rest, namespace.KeyQueue(row.Tenant, true)) {
+		t.BatchKeys += uint64(len(row.Writes))
+	} else if !strings.HasPrefix(rest, namespace.KeyQueue(row.Tenant, false)) {
+		a.problem("row %q is in no queue of tenant %q", key, row.Tenant)
+	}
 }
 
 // eventRow checks that an event is one of the newest, and that there is no gap before it.

@@ -13,11 +13,7 @@ type pairing struct{ missing, surplus string }
 var (
 	pairReference = &pairing{"%q has no reference row (%d missing)", "no row calls for the reference row %q (%d)"}
 	pairDeadline  = &pairing{"the deadline %q has no row (%d missing)", "no schedule has the deadline row %q (%d)"}
-	pairAge       = &pairing{
-		"the idempotency key of %q has no age row (%d missing)",
-		"age row %q names an idempotency key whose row does not name it (%d)",
-	}
-	pairCharge = &pairing{
+	pairCharge    = &pairing{
 		"the shared charge %q counts %d rows too few", "the shared charge %q counts %d rows too many",
 	}
 	pairManifest = &pairing{

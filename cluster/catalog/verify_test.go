@@ -118,11 +118,8 @@ func TestVerify_NoticesEveryKindOfDamage(t *testing.T) {
 		"upload without session": {func(_ *testing.T, r *rig) {
 			r.ix.Delete("s/" + hex16(r.session))
 		}, "belongs to session"},
-		"key gone": {func(_ *testing.T, r *rig) { r.ix.Delete("i/default\x00k") }, "does not name it"},
-		"age gone": {func(_ *testing.T, r *rig) {
-			r.ix.Delete("j/default\x00" + hex16(7))
-		}, "has no age row"},
-		"worker": {func(_ *testing.T, r *rig) { r.ix.Delete("w/n-1") }, "workers differ"},
+		"key gone": {func(_ *testing.T, r *rig) { r.ix.Delete(r.ix.keysBelow("i/")[0]) }, "keys; the rows hold"},
+		"worker":   {func(_ *testing.T, r *rig) { r.ix.Delete("w/n-1") }, "workers differ"},
 		"cluster": {func(t *testing.T, r *rig) {
 			edit(t, r.ix, "c", &messages.ClusterRow{}, func(row *messages.ClusterRow) { row.NextVolume = 2 })
 		}, "at or above the counter"},

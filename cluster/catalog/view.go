@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"sync/atomic"
 
+	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 	"tiercel/store/kv"
 )
@@ -41,7 +44,7 @@ func (v *View) Read(fn func(*ViewReader)) error {
 	return r.state.Halted
 }
 
-// ViewReader has the lookups of single files. They are those of Catalog.
+// ViewReader has the lookups of single files and the listings. They are those of Catalog.
 type ViewReader struct {
 	FileLookups
 	state namespace.State
@@ -72,4 +75,36 @@ func (r *ViewReader) Volume(id uint64) (*messages.VolumeRow, bool) {
 func (r *ViewReader) Worker(node string) (*messages.WorkerRow, bool) {
 	row, ok := r.view.workers[node]
 	return row, ok
+}
+
+// ViewCanList reports whether a view can answer a List. The others are made by the cluster itself, and depend on the
+// state of volumes or of all tenants.
+func ViewCanList(m *messages.List) bool {
+	return m.Tenant != model.SystemTenant && m.Of != messages.List_DUE_MOVES
+}
+
+// Page is Catalog.Page for a List that ViewCanList accepts.
+func (r *ViewReader) Page(m *messages.List) *messages.ListReply {
+	c := &Catalog{state: expiry.New(nil)}
+	c.state.Rows, c.state.ClusterRow, c.state.AppliedIndex = r.view.rows, r.view.cluster, r.view.applied
+	if m.Of != messages.List_FILES {
+		c.loadTenant(m)
+	}
+	reply := c.Page(m)
+	r.state.Halted = cmp.Or(r.state.Halted, c.state.Halted)
+	return reply
+}
+
+// loadTenant loads the cached rows on which a listing depends.
+func (c *Catalog) loadTenant(m *messages.List) {
+	for _, key := range []string{table.KeyExpiry, table.PrefixTenant + m.Tenant} {
+		if value, found := c.state.Value(key); found {
+			c.load(key, value)
+		}
+	}
+	if m.Of >= messages.List_MOMENT && m.Of <= messages.List_EFFECT {
+		for _, prefix := range []string{table.PrefixRule, table.PrefixLifecycle} {
+			c.state.AscendRange(prefix+m.Tenant+"\x00", prefix+m.Tenant+"\x01", c.load)
+		}
+	}
 }

@@ -52,10 +52,13 @@ func readBatchOptions(c *request.Call, q map[string]string, req *batchRequest) e
 // A batch remembers as many paths as the cluster remembers keys. Each takes about keyedPathBytes of memory.
 const maxKeyedPaths, keyedPathBytes = 10_000, 64
 
+// itemsPerKey is how many items have keys that differ only in the last byte. The catalog stores those in one row.
+const itemsPerKey = 32
+
 // keyItem gives an item its idempotency key. It refuses an item whose path an earlier one has: if that one failed, a
 // repeat of the batch would store it over the later content. It returns overloaded if there is no memory for the path.
 func (b *batchBody) keyItem(it *model.BatchItem) (err error) {
-	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items)
+	it.IdempotencyKey = b.batch.key + strconv.Itoa(b.items/itemsPerKey) + string(rune('A'+b.items%itemsPerKey))
 	if b.paths == nil {
 		b.paths = make(map[[sha256.Size]byte]bool)
 	}

@@ -3,6 +3,8 @@ package kv
 import (
 	"errors"
 	"runtime"
+	"slices"
+	"strings"
 
 	"github.com/tidwall/buntdb"
 )
@@ -12,10 +14,11 @@ import (
 //
 // In memory and without expiry, buntdb fails only if this file misuses it, so its errors are panics.
 type buntIndex struct {
-	db    *buntdb.DB
-	tx    *buntdb.Tx // between Begin and End
-	len   int
-	views []*buntView // that may be open
+	db      *buntdb.DB
+	tx      *buntdb.Tx // between Begin and End
+	len     int
+	indexed []string    // tables with an index over their values
+	views   []*buntView // that may be open
 }
 
 // NewIndex makes an empty index in memory. The garbage collector frees it, and the ticker that buntdb keeps.
@@ -144,6 +147,23 @@ func (x *buntIndex) Ascend(from string, fn func(key, value string) bool) {
 // Range implements Reader.
 func (x *buntIndex) Range(from, to string, fn func(key, value string) bool) {
 	x.Ascend(from, func(key, value string) bool { return (to == "" || key < to) && fn(key, value) })
+}
+
+// FindByValue implements Index.
+func (x *buntIndex) FindByValue(table, prefix string) (key, value string, found bool) {
+	if !slices.Contains(x.indexed, table) {
+		x.write(func(tx *buntdb.Tx) { must(tx.CreateIndex(table, table+"*", buntdb.IndexBinary)) })
+		x.indexed = append(x.indexed, table)
+	}
+	x.read(func(tx *buntdb.Tx) {
+		must(tx.AscendGreaterOrEqual(table, prefix, func(k, v string) bool {
+			if strings.HasPrefix(v, prefix) {
+				key, value, found = k, v, true
+			}
+			return false
+		}))
+	})
+	return key, value, found
 }
 
 // Len implements Index.

@@ -20,6 +20,9 @@ type Index interface {
 	Delete(key string) (previous string, deleted bool)
 	// Ascend calls fn for each pair with from <= key, in order, until fn returns false.
 	Ascend(from string, fn func(key, value string) bool)
+	// FindByValue returns the first pair, by value, among those whose key begins with table and whose value begins
+	// with prefix. The table must be one that the index keeps in memory. The first call builds a secondary index.
+	FindByValue(table, prefix string) (key, value string, found bool)
 	// Len is the number of keys.
 	Len() int
 	// Begin and End bracket the writes of one applied batch, which share one

@@ -214,3 +214,22 @@ func TestAscendOutside_SkipsThePrefixes(t *testing.T) {
 	})
 	assert.Equal(t, []string{"a", "b0", "f"}, got)
 }
+
+func TestFindByValue_FollowsTheWritesOfItsTable(t *testing.T) {
+	x := kv.NewIndex()
+	find := func(prefix string) string {
+		key, _, _ := x.FindByValue("i/", prefix)
+		return key
+	}
+	x.Set("i/1", "pear")
+	x.Set("j/1", "apple")
+	require.Equal(t, "i/1", find("pe"))
+	require.Empty(t, find("apple"), "a row of another table")
+	x.Begin()
+	defer x.End()
+	x.Set("i/1", "plum")
+	x.Set("i/2", "apple")
+	require.Equal(t, []string{"", "i/1", "i/2"}, []string{find("pe"), find("plum"), find("a")})
+	x.Delete("i/2")
+	require.Empty(t, find("a"))
+}

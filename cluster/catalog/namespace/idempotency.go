@@ -1,7 +1,13 @@
 package namespace
 
 import (
+	"bytes"
+	"cmp"
 	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
@@ -10,80 +16,165 @@ import (
 	"tiercel/messages"
 )
 
+// Each tenant has two queues of idempotency keys, so that batches cannot evict the keys of PUTs. The rows are in
+// memory, and are found by the index over their values.
+
+const (
+	// fullQueues bounds the memory of all tenants together, in multiples of the limit of one queue.
+	fullQueues = 25
+	// trimmedRows is how many rows the longest queue loses at that bound. Finding that queue reads all tenants.
+	trimmedRows = 256
+)
+
+// keyRow caches the newest lookup, because the items of a batch arrive together and share rows.
+type keyRow struct {
+	table.Marks
+	name string // "" until the row is stored
+	row  messages.IdempotencyRow
+}
+
+func (k *keyRow) Key() string                   { return k.name }
+func (k *keyRow) Encoded(c *table.State) string { return c.Encode(&k.row) }
+
+// splitKey returns the part of an idempotency key that names its row, and the item within that row.
+func splitKey(key string) (shared string, item uint32, batch bool) {
+	if last := len(key) - 1; last > 0 && key[last] < 0x80 && strings.HasPrefix(key, model.BatchKeyMark) {
+		return key[:last], uint32(key[last]), true
+	}
+	return key, 0, false
+}
+
+// KeyQueue returns how the names of the rows of one queue begin.
+func KeyQueue(tenant string, batch bool) string {
+	if batch {
+		return tenant + "\x00b"
+	}
+	return tenant + "\x00p"
+}
+
+// keyRowOf returns the row for the shared part of a key, or a new one that is not stored.
+func (c *State) keyRowOf(tenant, shared string) *keyRow {
+	if k := c.lastKey; k != nil && k.row.Key == shared && k.row.Tenant == tenant {
+		return k
+	}
+	c.closeKeyRow()
+	k := &keyRow{row: messages.IdempotencyRow{Key: shared, Tenant: tenant}}
+	if name, value, found := c.Index.FindByValue(table.PrefixIdempotency, c.Encode(&k.row)); found {
+		k.name = name
+		c.Decode(name, value, &k.row)
+	}
+	c.lastKey = k
+	return k
+}
+
+func (c *State) closeKeyRow() {
+	if c.lastKey != nil {
+		c.Uncache(c.lastKey)
+		c.lastKey = nil
+	}
+}
+
 // Repeated returns the result of an earlier write with the same idempotency key, or a conflict if its path, size or
 // checksum differs. It returns nil if there is no key, or a new one.
 func (c *State) Repeated(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
 	if e.Cmd.IdempotencyKey == "" {
 		return nil
 	}
-	key := idempotencyKey(file.Tenant, e.Cmd.IdempotencyKey)
-	value, ok := c.Value(key)
-	if !ok {
-		return nil
+	shared, item, _ := splitKey(e.Cmd.IdempotencyKey)
+	for _, w := range c.keyRowOf(file.Tenant, shared).row.Writes {
+		if w.Item != item {
+			continue
+		}
+		if w.PathHash != xxhash.Sum64String(file.Path) || w.SizeBytes != file.SizeBytes || w.Crc32C != file.Crc32C {
+			return refusal.New("key_reused")
+		}
+		res := &messages.CommandResult{}
+		c.Decode(c.lastKey.name, string(w.Result), res)
+		return res
 	}
-	row := &messages.IdempotencyRow{}
-	if !c.Decode(key, value, row) {
-		return nil
-	}
-	if row.Path != file.Path || row.SizeBytes != file.SizeBytes || row.Crc32C != file.Crc32C {
-		return refusal.New("key_reused")
-	}
-	return row.Result
+	return nil
 }
 
-// remember stores the result of a write under its idempotency key, and removes the tenant's oldest keys if there are
-// too many. Keys of batch items have a separate limit, so that a few batches cannot evict the keys of all PUTs.
+// remember stores the result of a write under its idempotency key, and forgets the oldest keys if there are too many.
 func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messages.CommandResult) {
-	key, most := e.Cmd.IdempotencyKey, uint64(c.ClusterRow.IdempotencyKeysPerTenant)
-	if key == "" || most == 0 {
+	most := uint64(c.ClusterRow.IdempotencyKeysPerTenant)
+	if e.Cmd.IdempotencyKey == "" || most == 0 {
 		return
 	}
-	t := c.TenantOf(file.Tenant).Row
-	batch := strings.HasPrefix(key, model.BatchKeyMark)
-	held := t.IdempotencyKeys - t.BatchKeys
-	if batch {
-		held, t.BatchKeys = t.BatchKeys, min(t.BatchKeys+1, most)
-	}
-	for ; held >= most && c.Halted == nil; held-- {
-		c.evictKey(file.Tenant, batch)
-		t.IdempotencyKeys--
-	}
-	t.IdempotencyKeys++
-	row := &messages.IdempotencyRow{
-		Path: file.Path, SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, Result: res, Index: e.Index, Batch: batch,
-	}
-	c.Set(AgeKey(file.Tenant, row), key)
-	c.SetRow(idempotencyKey(file.Tenant, key), row)
-}
-
-// evictKey removes a tenant's oldest batch key, or its oldest other idempotency key.
-func (c *State) evictKey(tenant string, batch bool) {
-	prefix, age, key := agePrefix(tenant, batch), "", ""
-	c.Ascend(prefix, func(rest, value string) bool {
-		age, key = rest, value
-		return false
+	shared, item, batch := splitKey(e.Cmd.IdempotencyKey)
+	k, t := c.keyRowOf(file.Tenant, shared), c.TenantOf(file.Tenant)
+	k.row.Writes = append(k.row.Writes, &messages.IdempotencyRow_Write{
+		Item: item, PathHash: xxhash.Sum64String(file.Path), SizeBytes: file.SizeBytes, Crc32C: file.Crc32C,
+		Result: bytes.Clone(c.EncodeBuf(res)),
 	})
-	if age == "" {
-		c.Halt(model.CodeCorrupt, "tenant %q counts idempotency keys that are not there", tenant)
+	c.countKeys(t, batch, 1)
+	if k.name != "" {
+		c.Touch(k)
 		return
 	}
-	c.Remove(prefix + age)
-	c.Remove(idempotencyKey(tenant, key))
-}
-func idempotencyKey(tenant, key string) string {
-	return table.PrefixIdempotency + tenant + "\x00" + key
-}
-
-// BatchAges puts the ages of batch keys after those of the tenant's other idempotency keys.
-const BatchAges = "~"
-
-func AgeKey(tenant string, row *messages.IdempotencyRow) string {
-	return agePrefix(tenant, row.Batch) + table.Hex(row.Index, 16)
-}
-
-func agePrefix(tenant string, batch bool) string {
-	if batch {
-		return table.PrefixAge + tenant + "\x00" + BatchAges
+	k.name = table.IDKey(table.PrefixIdempotency+KeyQueue(file.Tenant, batch), e.Index)
+	c.SetRow(k.name, &k.row)
+	c.trimKeys(t, batch, most)
+	if c.KeysHeld > fullQueues*most {
+		t, batch = c.longestQueue()
+		c.trimKeys(t, batch, t.keys(batch)/2)
+		c.forgetEmpty(t)
 	}
-	return table.PrefixAge + tenant + "\x00"
+}
+
+func (t *Tenant) keys(batch bool) uint64 {
+	if batch {
+		return t.Row.BatchKeys
+	}
+	return t.Row.IdempotencyKeys - t.Row.BatchKeys
+}
+
+func (c *State) countKeys(t *Tenant, batch bool, added int) {
+	c.Touch(t)
+	c.KeysHeld += uint64(added)
+	t.Row.IdempotencyKeys += uint64(added)
+	if batch {
+		t.Row.BatchKeys += uint64(added)
+	}
+}
+
+// trimKeys removes the oldest rows of a queue until it has at most `keep` keys, but no more than trimmedRows.
+func (c *State) trimKeys(t *Tenant, batch bool, keep uint64) {
+	prefix := table.PrefixIdempotency + KeyQueue(t.Name, batch)
+	for rows := 0; rows < trimmedRows && t.keys(batch) > keep; rows++ {
+		name, value := c.First(prefix)
+		if name == "" {
+			c.Halt(model.CodeCorrupt, "tenant %q counts idempotency keys that are not there", t.Name)
+			return
+		}
+		if c.lastKey != nil && c.lastKey.name == name {
+			c.lastKey = nil // it was just stored, so it has no unwritten change
+		}
+		c.countKeys(t, batch, -c.writesIn(value))
+		c.Remove(name)
+	}
+}
+
+// writesIn counts the writes of an encoded row without decoding them.
+func (c *State) writesIn(value string) (n int) {
+	const fieldWrites = 3
+	c.Scratch = append(c.Scratch[:0], value...)
+	table.EachField(c.Scratch, func(number protowire.Number, _ uint64, _ []byte) {
+		if number == fieldWrites {
+			n++
+		}
+	})
+	return n
+}
+
+// longestQueue returns the queue with the most keys. Among equal ones it returns the first by name.
+func (c *State) longestQueue() (longest *Tenant, batch bool) {
+	for _, t := range c.TenantByName { // a maximum: the order does not matter
+		b := t.keys(true) > t.keys(false)
+		if longest == nil ||
+			cmp.Or(cmp.Compare(t.keys(b), longest.keys(batch)), cmp.Compare(longest.Name, t.Name)) > 0 {
+			longest, batch = t, b
+		}
+	}
+	return longest, batch
 }

@@ -25,6 +25,7 @@ type State struct {
 	NewestCharge   uint64                   // id of the last one that this entry has made, or 0
 	OpenSurvey     *Survey                  // or nil; not part of the state
 	Garbage        int                      // rows under table.PrefixGarbage
+	KeysHeld       uint64                   // idempotency keys of all tenants
 	// LastRemoval is the index of the newest command that deleted or renamed a client's file, or the index at which
 	// this catalog was loaded. It is not part of the state.
 	LastRemoval uint64
@@ -34,6 +35,7 @@ type State struct {
 	Scans      int                                           // rows under table.PrefixScan
 	Planner    Planner
 
+	lastKey   *keyRow
 	stampedAt uint64            // index of the entry that got the newest stamp; not part of the state
 	records   []storage.Record  // for Account
 	file      *messages.FileRow // for NewRow

@@ -16,7 +16,6 @@ const (
 	PrefixExpired     = "h/"
 	PrefixGarbage     = "g/"
 	PrefixIdempotency = "i/"
-	PrefixAge         = "j/"
 	PrefixManifest    = "m/"
 	PrefixLink        = "l/"
 	PrefixLinked      = "e/" // tombstones and queues of links

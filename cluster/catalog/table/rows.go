@@ -1,8 +1,6 @@
 package table
 
 import (
-	"strings"
-
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -67,8 +65,18 @@ func (c *State) Exists(key string) bool {
 
 // Has reports whether there is a row whose key begins with a prefix.
 func (c *State) Has(prefix string) bool {
-	key, _ := c.Seek(prefix)
-	return strings.HasPrefix(key, prefix)
+	key, _ := c.First(prefix)
+	return key != ""
+}
+
+// First returns the first row whose key begins with a prefix. The key is empty if there is none.
+func (c *State) First(prefix string) (key, value string) {
+	end, _ := Successor(prefix)
+	c.AscendRange(prefix, end, func(k, v string) bool {
+		key, value = k, v
+		return false
+	})
+	return key, value
 }
 
 // SetRow stores a message as a row.
@@ -109,10 +117,8 @@ func (c *State) Decode(key, value string, row proto.Message) bool {
 // Ascend walks over the rows with a key prefix in byte order until fn returns false. rest is the key without the
 // prefix.
 func (c *State) Ascend(prefix string, fn func(rest, value string) bool) {
-	c.AscendFrom(prefix, func(key, value string) bool {
-		rest, ok := strings.CutPrefix(key, prefix)
-		return ok && fn(rest, value)
-	})
+	end, _ := Successor(prefix)
+	c.AscendRange(prefix, end, func(key, value string) bool { return fn(key[len(prefix):], value) })
 }
 
 // Seek returns the first row whose key is at least from. The key is empty if there is none.
@@ -156,6 +162,14 @@ func (c *State) WriteBack() {
 	}
 	clear(c.Dirty)
 	c.Dirty = c.Dirty[:0]
+}
+
+// Uncache stores a cached row if it has changed. The struct must not be used again.
+func (c *State) Uncache(r CachedRow) {
+	if m := r.mark(); m.dirty {
+		c.Set(r.Key(), r.Encoded(c))
+		m.Gone = true
+	}
 }
 
 // Applied returns the log index of the last entry that was applied.

@@ -14,7 +14,7 @@ var (
 	Files           = declare[messages.FileRow](PrefixFile, large)
 	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
 	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
-	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, large)
+	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, small)
 
 	Events           = declare[messages.EventRow](PrefixEvent, small)
 	Workers          = declare[messages.WorkerRow](PrefixWorker, small)
@@ -30,7 +30,7 @@ var (
 	Links            = declare[messages.LinkRow](PrefixLink, small)
 
 	// Secondary indexes, counters and queues, whose values are not of one message type.
-	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixAge)
+	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan)
 )

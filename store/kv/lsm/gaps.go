@@ -18,6 +18,23 @@ const (
 type gaps struct {
 	sorted []gap // disjoint
 	clock  uint64
+	frozen *gaps // a copy for views, until the next change
+}
+
+// freeze returns a copy that may be shared, and must not be changed.
+func (g *gaps) freeze() *gaps {
+	if g.frozen == nil {
+		g.frozen = &gaps{sorted: slices.Clone(g.sorted), clock: g.clock}
+	}
+	return g.frozen
+}
+
+// skip is end without a change of g.
+func (g *gaps) skip(key string) string {
+	if i := g.after(key); i < len(g.sorted) && g.sorted[i].from <= key {
+		return g.sorted[i].to
+	}
+	return key
 }
 
 // gap is the keys from `from` up to, but not including, `to`.
@@ -87,6 +104,7 @@ func (g *gaps) fill(key string) {
 
 // replace replaces the gaps from i up to j, and forgets the least recently used one if there are too many.
 func (g *gaps) replace(i, j int, with ...gap) {
+	g.frozen = nil
 	if g.sorted = slices.Replace(g.sorted, i, j, with...); len(g.sorted) > maxGaps {
 		oldest := slices.MinFunc(g.sorted, func(a, b gap) int { return cmp.Compare(a.used, b.used) })
 		g.sorted = slices.DeleteFunc(g.sorted, func(a gap) bool { return a == oldest })

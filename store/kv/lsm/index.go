@@ -206,6 +206,11 @@ func (x *index) Load(pairs []kv.Pair) {
 	x.commit(batch)
 }
 
+// FindByValue implements kv.Index.
+func (x *index) FindByValue(table, prefix string) (key, value string, found bool) {
+	return x.small.FindByValue(table, prefix)
+}
+
 // Len implements kv.Index.
 func (x *index) Len() int { return x.rows }
 

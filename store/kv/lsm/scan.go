@@ -1,6 +1,11 @@
 package lsm
 
-import "github.com/cockroachdb/pebble/v2"
+import (
+	"slices"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+)
 
 var rowBounds = pebble.IterOptions{LowerBound: []byte(rowSpace), UpperBound: []byte(stateKey)}
 
@@ -53,6 +58,11 @@ func (x *index) ascend(table int, from string, fn func(key, value string) bool) 
 
 // Range implements kv.Reader.
 func (x *index) Range(from, to string, fn func(key, value string) bool) {
+	overlaps := func(table string) bool { return table < to && (table >= from || strings.HasPrefix(from, table)) }
+	if to != "" && !slices.ContainsFunc(x.opt.Tables, overlaps) {
+		x.small.Range(from, to, fn)
+		return
+	}
 	x.Ascend(from, func(key, value string) bool { return (to == "" || key < to) && fn(key, value) })
 }
 

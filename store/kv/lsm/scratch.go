@@ -77,8 +77,11 @@ func (x *spilling) Begin() {
 }
 
 // Ascend implements kv.Index.
-func (x *spilling) Ascend(from string, fn func(key, value string) bool) {
-	x.Stored.Ascend(from, func(key, value string) bool {
+func (x *spilling) Ascend(from string, fn func(key, value string) bool) { x.Range(from, "", fn) }
+
+// Range implements kv.Reader.
+func (x *spilling) Range(from, to string, fn func(key, value string) bool) {
+	x.Stored.Range(from, to, func(key, value string) bool {
 		x.scratch.Poll()
 		return fn(key, value)
 	})

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -13,14 +14,17 @@ import (
 // view implements kv.View. It keeps no iterator between its reads, which would keep replaced files on disk.
 type view struct {
 	x        *index
-	mu       sync.RWMutex     // Close waits for the reads in progress
-	snapshot *pebble.Snapshot // nil after Close
+	mu       sync.RWMutex         // Close waits for the reads in progress
+	snapshot *pebble.Snapshot     // nil after Close
+	gaps     atomic.Pointer[gaps] // those of the index, and those that this view has found
 }
 
 // views are those of an index that are open. Pebble cannot be closed before them.
 type views struct {
 	mu   sync.Mutex
 	open map[*view]bool
+	// crossed is the start of a new gap that a view has found. The index checks it, so that later views skip it.
+	crossed atomic.Pointer[string]
 	// unused are the snapshots of closed views. One goroutine frees them, because Pebble waits there for a write to its
 	// manifest, which may wait for a full disk. Meanwhile throttle limits the batches, and with them this list.
 	unused  []*pebble.Snapshot
@@ -29,10 +33,14 @@ type views struct {
 
 // Snapshot implements kv.Index.
 func (x *index) Snapshot() kv.View {
+	if from := x.views.crossed.Swap(nil); from != nil {
+		x.ascend(-1, *from, func(string, string) bool { return false })
+	}
 	x.views.mu.Lock()
 	defer x.views.mu.Unlock()
 	x.check(nil)
 	v := &view{x: x, snapshot: x.db.NewSnapshot()}
+	v.gaps.Store(x.gaps.freeze())
 	x.views.open[v] = true
 	return v
 }
@@ -84,7 +92,7 @@ func (v *view) Get(key string) (string, bool) {
 	return v.x.read(v.reader(), []byte(rowSpace+key))
 }
 
-// Range implements kv.Reader. Unlike that of the index, it steps over each tombstone in the range.
+// Range implements kv.Reader.
 func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	v.mu.RLock()
 	defer v.mu.RUnlock()
@@ -94,10 +102,37 @@ func (v *view) Range(from, to string, fn func(key, value string) bool) {
 	}
 	it := v.x.newIter(v.reader(), &bounds)
 	defer it.Close() // its error is that of Error
-	for found := it.First(); found && fn(v.x.pairAt(it)); {
-		found = it.Next()
+	known, steps := v.gaps.Load(), 0
+	for found := it.SeekGE([]byte(rowSpace + known.skip(from))); ; {
+		key, value, before := to, "", steps
+		if found {
+			key, value = v.x.pairAt(it)
+		} else {
+			v.x.check(it.Error())
+		}
+		steps = it.Stats().ForwardStepCount[pebble.InternalIterCall]
+		if steps-before >= minGapSteps {
+			v.addGap(from, key)
+		}
+		if !found || !fn(key, value) {
+			return
+		}
+		from = key + "\x00"
+		if next := known.skip(from); next != from {
+			found = it.SeekGE([]byte(rowSpace + next))
+		} else {
+			found = it.Next()
+		}
 	}
-	v.x.check(it.Error())
+}
+
+// addGap remembers a range with many tombstones. Of two concurrent calls one may be lost, which only costs time.
+func (v *view) addGap(from, to string) {
+	known := v.gaps.Load()
+	more := &gaps{sorted: slices.Clone(known.sorted), clock: known.clock}
+	more.add(from, to)
+	v.gaps.Store(more)
+	v.x.views.crossed.Store(&from)
 }
 
 // Close implements kv.View.

@@ -1,0 +1,79 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"tiercel/actors/runtime"
+	rules "tiercel/cluster/catalog"
+	"tiercel/messages"
+)
+
+// lookedUp is the result of an offloaded lookup. reply is nil if the view has failed.
+type lookedUp struct {
+	waitingLookup
+	reply *messages.LookupReply
+}
+
+func isListing(item *messages.LookupItem) bool {
+	return item.GetList() != nil && rules.ViewCanList(item.GetList())
+}
+
+func readsView(item *messages.LookupItem) bool {
+	return item.GetStat() != nil || item.GetManifest() != nil || isListing(item)
+}
+
+// canAnswer reports whether a lookup need not wait for its index, nor, if it has a listing, for an offloaded lookup.
+func (c *Catalog) canAnswer(ctx *runtime.Context, m *messages.Lookup) bool {
+	return c.cat != nil && c.cat.Applied() >= m.MinApplied &&
+		(c.offloaded < maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, isListing))
+}
+
+// offload answers the lookups of files and the listings from the current view, so that they delay neither the next
+// batch nor other lookups. It reports whether it has taken the lookup.
+func (c *Catalog) offload(ctx *runtime.Context, to *actor.PID, m *messages.Lookup) bool {
+	if !c.onDisk || c.offloaded >= maxOffloaded.Get(ctx) || !slices.ContainsFunc(m.Items, readsView) {
+		return false
+	}
+	reply := &messages.LookupReply{
+		Header: messages.ReplyHeader(m.Header), Answers: make([]*messages.LookupAnswer, len(m.Items)),
+	}
+	for i, item := range m.Items {
+		if !readsView(item) {
+			reply.Answers[i] = c.answerItem(ctx, item)
+		}
+	}
+	v := c.cfg.Direct.acquire()
+	if v == nil {
+		return false
+	}
+	c.offloaded++
+	ctx.Offload(func() any {
+		defer v.release()
+		reply.Applied = v.Applied()
+		if v.Read(func(r *rules.ViewReader) {
+			for i, item := range m.Items {
+				if readsView(item) {
+					reply.Answers[i] = files{r}.answer(item)
+				}
+			}
+		}) != nil {
+			reply = nil
+		}
+		return lookedUp{waitingLookup{to, m}, reply}
+	})
+	return true
+}
+
+// onLookedUp sends a reply. After a failure it repeats the lookup with the index itself, where a failure stops the
+// node. If the catalog was replaced meanwhile, the sender repeats it.
+func (c *Catalog) onLookedUp(ctx *runtime.Context, m lookedUp) {
+	c.offloaded--
+	if m.reply != nil {
+		ctx.SendBulk(m.from, m.reply)
+	} else if c.cat != nil && c.cat.Applied() >= m.req.MinApplied && c.follows(m.req) {
+		c.answerHere(ctx, m.from, m.req)
+	}
+	c.answerWaiting(ctx)
+}
