@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"os"
 	"time"
 )
 
@@ -11,3 +12,6 @@ import (
 func (p *process) cpu() (time.Duration, error) {
 	return 0, errors.New("the processor time of another process is known on Linux only")
 }
+
+// datasync makes contents and size durable.
+func datasync(f *os.File) error { return f.Sync() }

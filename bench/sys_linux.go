@@ -2,6 +2,8 @@ package main
 
 import (
 	"fmt"
+	"os"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,3 +19,6 @@ func (p *process) cpu() (time.Duration, error) {
 	}
 	return time.Duration(t.Nano()), nil
 }
+
+// datasync makes contents and size durable.
+func datasync(f *os.File) error { return syscall.Fdatasync(int(f.Fd())) }
