@@ -1,6 +1,7 @@
 package links
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -77,7 +78,7 @@ func (s *Service) change(ctx context.Context, ref *messages.LinkRef, sent *messa
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.cfg.Cluster.ChangeLink(ctx, change)
+	result, err := s.changeInSteps(ctx, change)
 	if err != nil {
 		return nil, err
 	}
@@ -101,4 +102,22 @@ func checkPieces(ref *messages.LinkRef, pieces ...*messages.LinkPiece) error {
 		}
 	}
 	return nil
+}
+
+// changeInSteps applies a change. If the catalog's budget does not cover all entries, it sends the rest again.
+func (s *Service) changeInSteps(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error) {
+	var verdicts []byte
+	for {
+		result, err := s.cfg.Cluster.ChangeLink(ctx, change)
+		if err != nil || change.GetOffer() == nil && change.GetEnqueue() == nil {
+			return result, err
+		}
+		verdicts = append(verdicts, result.GetVerdicts()...)
+		if result.GetId() == 0 {
+			return &messages.CommandResult{Version: result.GetVersion(), Verdicts: verdicts}, nil
+		}
+		change = proto.CloneOf(change)
+		rest := cmp.Or(change.GetOffer(), change.GetEnqueue())
+		rest.Entries = rest.Entries[len(rest.Entries)-int(result.Id):]
+	}
 }

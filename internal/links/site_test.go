@@ -1,6 +1,7 @@
 package links
 
 import (
+	"cmp"
 	"context"
 	"hash/crc32"
 	"maps"
@@ -225,5 +226,34 @@ func TestServe_WritesNoRecordsEvenIfTheLinkHasAllFiles(t *testing.T) {
 			assert.Error(t, err, path)
 		}
 		assert.Empty(t, c.touched, path)
+	}
+}
+
+// twoAtATime is a cluster whose budget covers two entries. Its verdict is the last byte of the path.
+type twoAtATime struct{ oneLink }
+
+func (*twoAtATime) ChangeLink(_ context.Context, change *messages.ChangeLink) (*messages.CommandResult, error) {
+	res := &messages.CommandResult{}
+	for i, in := range cmp.Or(change.GetOffer(), change.GetEnqueue()).Entries {
+		if i < 2 {
+			res.Verdicts = append(res.Verdicts, in.Path[len(in.Path)-1])
+		} else {
+			res.Id++
+		}
+	}
+	return res, nil
+}
+
+func TestChange_SendsAgainWhatTheBudgetDidNotCover(t *testing.T) {
+	s, all := &Service{cfg: Config{Cluster: &twoAtATime{}}}, &messages.LinkEntries{}
+	for _, name := range "abcde" {
+		all.Entries = append(all.Entries, &messages.LinkEntry{Path: "/m/" + string(name)})
+	}
+	for _, change := range []*messages.ChangeLink{
+		{Kind: &messages.ChangeLink_Offer{Offer: all}}, {Kind: &messages.ChangeLink_Enqueue{Enqueue: all}},
+	} {
+		res, err := s.changeInSteps(t.Context(), change)
+		require.NoError(t, err)
+		assert.Equal(t, "abcde", string(res.Verdicts))
 	}
 }

@@ -157,7 +157,9 @@ func (c *State) scanRows(budget int) {
 		key, _ := c.Seek(next)
 		for ; budget > 0 && strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
 			c.Schedule(key)
-			budget--
+			if budget--; c.Exhausted() {
+				budget = 0
+			}
 		}
 		if strings.HasPrefix(key, prefix) {
 			c.Set(scan, key)

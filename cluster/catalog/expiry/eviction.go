@@ -25,14 +25,13 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 		if !ok {
 			break
 		}
-		if rows >= core.ExpiryRowsPerEntry || len(needs) == 0 {
+		if rows >= core.ExpiryRowsPerEntry || c.Exhausted() || len(needs) == 0 {
 			res.Details = map[string]string{"next": key}
 			break
 		}
 		next = key + "\x00"
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		row := c.FileAt(owner)
-		rows += int(row.GetManifestExtents() / core.ManifestChunkExtents)
 		if c.keptByRelease(tenant, path, row) {
 			continue
 		}

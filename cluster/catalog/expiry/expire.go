@@ -76,7 +76,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 // expireRows removes files, old versions and uploads whose time has come.
 func (c *State) expireRows(e core.Entry) {
 	gaps := map[string][]*versions.Gap{}
-	for rows := 0; rows < core.ExpiryRowsPerEntry; rows++ {
+	for rows := 0; rows == 0 || rows < core.ExpiryRowsPerEntry && !c.Exhausted(); rows++ {
 		key, _ := c.Seek(dueRemove)
 		at, owner, _ := parseDeadline(key, dueRemove)
 		if !c.Due(at) {

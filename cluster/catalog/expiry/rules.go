@@ -9,7 +9,6 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
-	"tiercel/cluster/catalog/versions"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -69,7 +68,7 @@ func (c *State) LifecyclePage(m *messages.List) *messages.ListReply {
 // of the releases that they would delete count as old versions.
 func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next string) {
 	rules, _ := c.Lifecycle[m.Tenant].After(m.Lifecycle)
-	sum, rows := &messages.LifecycleEffect{}, 0
+	sum = &messages.LifecycleEffect{}
 	count := func(to **messages.FileCount, row *messages.FileRow, counts bool) {
 		if counts {
 			*to = (*to).Plus(1, row.SizeBytes)
@@ -83,7 +82,7 @@ func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next st
 	}
 	for _, prefix := range prefixes {
 		for key, _ := c.Seek(max(prefix, m.After)); strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
-			if rows++; rows > versions.MaxRowsPerPage {
+			if c.Exhausted() {
 				return sum, key
 			}
 			_, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
@@ -93,7 +92,7 @@ func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next st
 					sum.Versions = sum.Versions.Plus(r.Files, r.SizeBytes)
 				}
 				// The other rows of the store follow this one, and count for nothing.
-				key, rows = namespace.FileKey(m.Tenant, release.Store(place.Directory))+"\xff", rows+len(all)
+				key = namespace.FileKey(m.Tenant, release.Store(place.Directory)) + "\xff"
 				continue
 			}
 			row := c.FileAt(key)

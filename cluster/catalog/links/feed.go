@@ -201,7 +201,7 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 		}
 		return &messages.LinkEntry{Path: path, Stamp: stamp}
 	}
-	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.Unreadable(row)}
+	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.AnyVolumeFaulty() && c.Unreadable(row)}
 	if row.LinkStamp.GetLink() == l.Row.Scope.Id {
 		state.Stamp = row.LinkStamp
 	}

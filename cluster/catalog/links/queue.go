@@ -55,6 +55,7 @@ func (c *State) dequeue(l *End, path string) *messages.LinkPending {
 
 // enqueueFound queues paths on which a walk found a difference. A file from before the link is stamped with the time at
 // which it was modified, in an epoch before the first, so every change since then wins against it.
+// The result's id is the number of entries at the end that the budget did not cover.
 //
 // A path counts as unsent since the time in its entry's Pending, or else since ever. If it is pending already, it gets
 // a new change number, because an in-flight ack may refer to a change that the other cluster has lost.
@@ -71,7 +72,10 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 	if records > 1 { // each reads all files of its release
 		return refusal.BadField("entries")
 	}
-	for _, f := range found {
+	for i, f := range found {
+		if i > 0 && c.Exhausted() {
+			return &messages.CommandResult{Version: e.Index, Id: uint64(len(found) - i)}
+		}
 		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
 			continue // it travels with its record
 		}

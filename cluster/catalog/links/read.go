@@ -23,6 +23,7 @@ const maxCountedConflicts = 10_000
 // ReadLink answers a query about a link. now is the master's wall clock in unix milliseconds. It returns not_found if
 // there is no such link, and invalid_argument for paths outside of it.
 func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64) (*messages.LinkPage, error) {
+	c.BeginWork()
 	site := &messages.LinkSite{
 		Cluster: c.ClusterRow.GetClusterId(), Generation: c.ClusterRow.GetGeneration(), Origin: c.linkOrigin(),
 		NowUnixMs: now, SentUntilUnixMs: now,
@@ -69,7 +70,7 @@ func (c *State) ReadLink(ref *messages.LinkRef, q *messages.LinkQuery, now int64
 	default:
 		c.Ascend(namespace.FileKey(l.Row.Scope.Tenant, link.ConflictsDir(l.Row.Scope.Name)), func(string, string) bool {
 			site.Conflicts++
-			return site.Conflicts < maxCountedConflicts
+			return site.Conflicts < maxCountedConflicts && !c.Exhausted()
 		})
 	}
 	return page, nil
@@ -84,7 +85,8 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		if !strings.HasPrefix(key, prefix) {
 			return
 		}
-		if len(page.Entries) == limit || size >= link.MaxPageBytes || q.MostBytes != 0 && content >= q.MostBytes {
+		if len(page.Entries) == limit || size >= link.MaxPageBytes || q.MostBytes != 0 && content >= q.MostBytes ||
+			size > 0 && c.Exhausted() {
 			page.Next = after
 			return
 		}
@@ -151,7 +153,7 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 		if path == "" || q.Through != "" && path > q.Through {
 			break
 		}
-		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 {
+		if len(page.Entries) == link.MaxEntries/2 || size >= link.MaxPageBytes/2 || size > 0 && c.Exhausted() {
 			page.Next = after
 			break
 		}

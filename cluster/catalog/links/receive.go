@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -103,6 +104,7 @@ func (c *State) checkEntries(l *End, entries []*messages.LinkEntry) *messages.Co
 }
 
 // applyOffer applies the changes of the other cluster that need no content from it, and says which ones do.
+// The result's id is the number of entries at the end that the budget did not cover.
 func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) *messages.CommandResult {
 	if refused := c.checkEntries(l, entries); refused != nil {
 		return refused
@@ -120,9 +122,17 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		if from := in.Pending.GetMovedFrom(); c.LinkOver(l.Row.Scope.Tenant, from) == l {
 			moved[i] = c.linkEntry(l, from)
 		}
+		if w := c.Work(); w.Rows > table.BudgetRows/2 || w.Bytes > table.BudgetBytes/2 {
+			moved = moved[:i+1]
+			break
+		}
 	}
 	deleted := false // an entry deletes the files of one release; the driver offers the others again
 	for i, in := range entries {
+		if i == len(moved) || i > 0 && c.Exhausted() {
+			res.Id, res.Verdicts, entries = uint64(len(entries)-i), res.Verdicts[:i], entries[:i]
+			break
+		}
 		place, _ := release.Parse(in.Path)
 		verdict := messages.LinkVerdict_LINK_DONE
 		switch {

@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
@@ -37,8 +38,11 @@ func (c *State) floorOver(l *End, path string) (floor *messages.LinkStamp, dir s
 	if model.InRecordsDir(path) || release.IsMarker(path) {
 		return nil, ""
 	}
-	for _, parent := range parentsOf(path) {
-		if stamp := c.floorAt(l, parent); link.Compare(stamp, floor) > 0 {
+	for _, parent := range slices.Backward(parentsOf(path)) {
+		if !c.Has(l.floorKey(parent)) { // nor has any directory below it
+			break
+		}
+		if stamp := c.floorAt(l, parent); stamp != nil && link.Compare(stamp, floor) >= 0 {
 			floor, dir = stamp, parent
 		}
 	}

@@ -38,6 +38,7 @@ var refusals = map[Reason]refusal{
 	"same_path":  {model.CodeInvalidArgument, "the file is already at this path; name another one"},
 	"too_large":  {model.CodeTooLarge, "{field} is beyond its limit of {limit}"},
 	"no_file":    {model.CodeNotFound, "there is no file at this path"},
+	"many_steps": {model.CodeTooLarge, "these files have too much metadata for one rollback; send fewer steps"},
 	"no_version": {model.CodeNotFound, "this file has no such version; it may have expired"},
 	"delete_marker": {model.CodeNotFound,
 		"version {delete_marker} is a delete marker and has no content"},

@@ -133,6 +133,7 @@ func (c *State) refreshStates() {
 // SameVolumeIndex reports whether the index equals that of a state that was just loaded from the same rows.
 func (c *State) SameVolumeIndex(fresh *State) bool {
 	have, want := &c.volumeIndex, &fresh.volumeIndex
-	return maps.Equal(have.open, want.open) && maps.EqualFunc(have.byNode, want.byNode, slices.Equal) &&
+	return maps.Equal(c.faulty, fresh.faulty) &&
+		maps.Equal(have.open, want.open) && maps.EqualFunc(have.byNode, want.byNode, slices.Equal) &&
 		table.SameRow(c.VolumeTotals(nil), fresh.VolumeTotals(nil)) && maps.Equal(have.unreadable, want.unreadable)
 }

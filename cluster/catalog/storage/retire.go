@@ -58,6 +58,7 @@ func (c *State) forgetVolume(v *Volume) {
 	c.Remove(v.Key())
 	delete(c.VolumeByID, v.Row.Id)
 	c.volumeIndex.remove(v)
+	delete(c.faulty, v.Row.Id)
 	c.recordChange(c.Applying, v.Row.Id)
 	if at, found := slices.BinarySearch(c.VolumeIDs, v.Row.Id); found {
 		c.VolumeIDs = slices.Delete(c.VolumeIDs, at, at+1)

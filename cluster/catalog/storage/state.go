@@ -26,6 +26,7 @@ type State struct {
 	nodes       []string // of workers
 	ordered     bool     // nodes is sorted
 	volumeIndex volumeIndex
+	faulty      map[uint64]bool // volumes
 }
 
 // New returns the state of an index, before any row is loaded.
@@ -38,6 +39,7 @@ func New(ix kv.Index) State {
 		JobByID:      map[uint64]*messages.JobRow{},
 		VolumeByID:   map[uint64]*Volume{},
 		volumeIndex:  newVolumeIndex(),
+		faulty:       map[uint64]bool{},
 	}
 }
 

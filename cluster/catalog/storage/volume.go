@@ -9,6 +9,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/inventory"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -53,12 +54,26 @@ func (v *Volume) view() *messages.VolumeRow {
 func (c *State) VolumeChanged(v *Volume) {
 	v.shared = nil
 	c.Touch(v)
+	c.noteFaults(v.Row)
 }
+
+func (c *State) noteFaults(row *messages.VolumeRow) {
+	if len(row.Lost) > 0 || compaction.Damaged(row) {
+		c.faulty[row.Id] = true
+	} else {
+		delete(c.faulty, row.Id)
+	}
+}
+
+// AnyVolumeFaulty reports whether a volume has lost content, or has only damaged copies. If none has, a rule need not
+// read the extents of a file to know that it is readable.
+func (c *State) AnyVolumeFaulty() bool { return len(c.faulty) > 0 }
 
 // AddVolume adds a volume to the cache.
 func (c *State) AddVolume(v *Volume) {
 	c.VolumeByID[v.Row.Id] = v
 	c.volumeIndex.add(v)
+	c.noteFaults(v.Row)
 	at, _ := slices.BinarySearch(c.VolumeIDs, v.Row.Id)
 	c.VolumeIDs = slices.Insert(c.VolumeIDs, at, v.Row.Id)
 	for _, lost := range v.Row.Lost {

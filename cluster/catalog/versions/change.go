@@ -98,6 +98,9 @@ func (c *State) checkRollBack(tenant string, steps []*messages.ChangeVersion_Ste
 		if c.CheckName(tenant, path) != nil || seen[path] {
 			return refusal.BadField("steps")
 		}
+		if c.Exhausted() && len(steps) > 1 {
+			return refusal.New("many_steps")
+		}
 		seen[path] = true
 		switch row, current := c.Version(tenant, path, step.VersionId), c.Version(tenant, path, 0); {
 		case step.VersionId != 0 && (row == nil || row.DeleteMarker):

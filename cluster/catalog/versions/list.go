@@ -14,9 +14,6 @@ import (
 	"tiercel/messages"
 )
 
-// MaxRowsPerPage bounds the rows that one page of a moment reads. Such a page may be empty although more follow.
-const MaxRowsPerPage = 10_000
-
 // FilePage answers a List of files, versions or versioning rules. A moment at which versioning did not keep all files
 // below the prefix is refused with conflict.
 func (c *State) FilePage(m *messages.List) *messages.ListReply {
@@ -95,12 +92,13 @@ type history struct {
 // noMoreVersions, as the id below which a walk continues, ends the versions of a name.
 const noMoreVersions = 1
 
-// walk fills the page. Its position is a name and an id, with the meaning of List.after and List.after_version.
+// walk fills the page, which may be empty although more follow. Its position is a name and an id, with the meaning of
+// List.after and List.after_version.
 func (h *history) walk() {
 	m, reply := h.m, h.reply
 	room := min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)
 	after, below := m.After, m.AfterVersion
-	for range MaxRowsPerPage {
+	for first := true; first || !h.c.Exhausted(); first = false {
 		name, row := h.next(after, below)
 		if row == nil {
 			return

@@ -160,18 +160,22 @@ const maxRollbackBytes = 60 << 10
 // Rollback carries out the steps of PlanRollback in order, with as few requests as possible. It returns how many steps
 // are known to be done.
 func Rollback(ctx context.Context, c *tiercel.Client, steps []api.VersionRef) (done int, err error) {
-	for done < len(steps) {
+	for most := model.MaxRollbackSteps; done < len(steps); {
 		end := done
-		for size := 0; end < min(len(steps), done+model.MaxRollbackSteps); end++ {
+		for size := 0; end < min(len(steps), done+most); end++ {
 			text, _ := json.Marshal(steps[end]) // a string and a number
 			if size += len(text) + 1; size > maxRollbackBytes {
 				break
 			}
 		}
-		if err := c.Rollback(ctx, steps[done:end]); err != nil {
+		switch err := c.Rollback(ctx, steps[done:end]); {
+		case err == nil:
+			done = end
+		case model.CodeOf(err) == model.CodeTooLarge && end-done > 1:
+			most = (end - done) / 2
+		default:
 			return done, err
 		}
-		done = end
 	}
 	return done, nil
 }
