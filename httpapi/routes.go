@@ -55,6 +55,7 @@ func storageRoutes() []declaration {
 		{"POST", "/releases/activate", request.NeedWrite, files.Activate, json},
 		{"POST", "/releases/keep", request.NeedWrite, files.KeepRelease, json},
 		{"GET", "/releases/diff?directory&from&to", request.NeedRead, files.DiffReleases, nil},
+		{"GET", "/releases/staging", request.NeedWrite, files.ListStagings, nil},
 		{"POST", "/releases/staging", request.NeedWrite, files.Stage, json},
 		{"DELETE", "/releases/staging?path", request.NeedWrite, files.Discard, nil},
 		{"POST", "/releases/leases", request.NeedRead, files.Lease, json}, // a lease is part of a download

@@ -41,6 +41,7 @@ var (
 		api.Link{}, api.LinkList{}, api.LinkAmount{}, api.LinkCopy{}, api.LinkComparison{}, api.LinkRemoval{},
 		api.LinkFile{}, api.LinkFileList{},
 		api.Release{}, api.ReleaseList{}, api.ReleaseDiff{}, api.ReleaseChange{}, api.Staging{}, api.Lease{},
+		api.StagingList{},
 		api.MovedDirectory{},
 	}
 	requests = []any{

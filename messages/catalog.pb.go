@@ -80,30 +80,32 @@ type List_Of int32
 
 const (
 	List_FILES         List_Of = 0
-	List_VERSIONS      List_Of = 1 // all versions and delete markers, those of a path newest first
-	List_MOMENT        List_Of = 2 // the versions that were current at at_unix_us
-	List_RULES         List_Of = 3 // no files, but the versioning rules that apply at and below the prefix
-	List_LIFECYCLE     List_Of = 4 // no files, but the lifecycle rules whose prefix begins with this one
-	List_EFFECT        List_Of = 5 // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES     List_Of = 6 // of all tenants; rejected immediately (no_master) unless this node is the master
-	List_RELEASES      List_Of = 7 // no files, but all releases of the directory `prefix`, newest first
-	List_RELEASE       List_Of = 8 // no files, but `release` of the deepest directory above `prefix` that has it
-	List_RELEASE_FILES List_Of = 9 // the files of `release` of release_directory, with the paths that users see
+	List_VERSIONS      List_Of = 1  // all versions and delete markers, those of a path newest first
+	List_MOMENT        List_Of = 2  // the versions that were current at at_unix_us
+	List_RULES         List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
+	List_LIFECYCLE     List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
+	List_EFFECT        List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
+	List_DUE_MOVES     List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
+	List_STAGINGS      List_Of = 80 // no files, but as prefixes the addresses of the staging areas below the prefix
+	List_RELEASES      List_Of = 7  // no files, but all releases of the directory `prefix`, newest first
+	List_RELEASE       List_Of = 8  // no files, but `release` of the deepest directory above `prefix` that has it
+	List_RELEASE_FILES List_Of = 9  // the files of `release` of release_directory, with the paths that users see
 )
 
 // Enum value maps for List_Of.
 var (
 	List_Of_name = map[int32]string{
-		0: "FILES",
-		1: "VERSIONS",
-		2: "MOMENT",
-		3: "RULES",
-		4: "LIFECYCLE",
-		5: "EFFECT",
-		6: "DUE_MOVES",
-		7: "RELEASES",
-		8: "RELEASE",
-		9: "RELEASE_FILES",
+		0:  "FILES",
+		1:  "VERSIONS",
+		2:  "MOMENT",
+		3:  "RULES",
+		4:  "LIFECYCLE",
+		5:  "EFFECT",
+		6:  "DUE_MOVES",
+		80: "STAGINGS",
+		7:  "RELEASES",
+		8:  "RELEASE",
+		9:  "RELEASE_FILES",
 	}
 	List_Of_value = map[string]int32{
 		"FILES":         0,
@@ -113,6 +115,7 @@ var (
 		"LIFECYCLE":     4,
 		"EFFECT":        5,
 		"DUE_MOVES":     6,
+		"STAGINGS":      80,
 		"RELEASES":      7,
 		"RELEASE":       8,
 		"RELEASE_FILES": 9,
@@ -4928,7 +4931,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xe4\x04\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xf2\x04\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4945,7 +4948,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x8c\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x9a\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -4956,6 +4959,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"\x06EFFECT\x10\x05\x12\r\n" +
 	"\tDUE_MOVES\x10\x06\x12\f\n" +
+	"\bSTAGINGS\x10P\x12\f\n" +
 	"\bRELEASES\x10\a\x12\v\n" +
 	"\aRELEASE\x10\b\x12\x11\n" +
 	"\rRELEASE_FILES\x10\t\"\x98\x04\n" +

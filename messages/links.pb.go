@@ -208,7 +208,7 @@ func (LinkQuery_Of) EnumDescriptor() ([]byte, []int) {
 }
 
 // link row: l/<name>. Both clusters have one.
-// tombstone row: e/<id 16 hex>d<path> -> FileRow with link_stamp and ages_from_ms
+// tombstone row: e/<id 16 hex>d<path> -> FileRow with link_stamp and ages_from_ms; if evicted, modified_unix_ms
 // pending row:   e/<id 16 hex>p<path> -> LinkPending
 // queue row:     e/<id 16 hex>q<queue><since, first_change and change, 16 hex each> -> path
 // floor row:     e/<id 16 hex>r<directory> -> LinkStamp of the newest activation of a release there
@@ -588,7 +588,8 @@ func (x *LinkRole) GetPromotedUntilUnixMs() int64 {
 
 type LinkSettings struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
-	Revision       uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	PauseRevision  uint64                 `protobuf:"varint,1,opt,name=pause_revision,json=pauseRevision,proto3" json:"pause_revision,omitempty"`
+	LimitRevision  uint64                 `protobuf:"varint,80,opt,name=limit_revision,json=limitRevision,proto3" json:"limit_revision,omitempty"` // each setting is merged separately
 	Paused         bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
 	BytesPerSecond uint64                 `protobuf:"varint,3,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"` // 0: no limit
 	Compares       uint64                 `protobuf:"varint,4,opt,name=compares,proto3" json:"compares,omitempty"`                                     // counts the comparisons that operators have asked for
@@ -626,9 +627,16 @@ func (*LinkSettings) Descriptor() ([]byte, []int) {
 	return file_messages_links_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *LinkSettings) GetRevision() uint64 {
+func (x *LinkSettings) GetPauseRevision() uint64 {
 	if x != nil {
-		return x.Revision
+		return x.PauseRevision
+	}
+	return 0
+}
+
+func (x *LinkSettings) GetLimitRevision() uint64 {
+	if x != nil {
+		return x.LimitRevision
 	}
 	return 0
 }
@@ -861,6 +869,7 @@ type LinkEntry struct {
 	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`  // the log says that content of the file is gone, or that all its copies are damaged
 	Pending       *LinkPending           `protobuf:"bytes,5,opt,name=pending,proto3" json:"pending,omitempty"`
 	MovedStamp    *LinkStamp             `protobuf:"bytes,6,opt,name=moved_stamp,json=movedStamp,proto3" json:"moved_stamp,omitempty"` // of the deletion at pending.moved_from, which is applied together with the file
+	Evicted       bool                   `protobuf:"varint,80,opt,name=evicted,proto3" json:"evicted,omitempty"`                       // there is no file, because this cluster has evicted the one with this stamp
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -935,6 +944,13 @@ func (x *LinkEntry) GetMovedStamp() *LinkStamp {
 		return x.MovedStamp
 	}
 	return nil
+}
+
+func (x *LinkEntry) GetEvicted() bool {
+	if x != nil {
+		return x.Evicted
+	}
+	return false
 }
 
 // LinkSite is a cluster's view of its local end of a link.
@@ -2440,9 +2456,10 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x1c\n" +
 	"\tswitching\x18\x03 \x01(\bR\tswitching\x12\x1a\n" +
 	"\bpromoted\x18\x04 \x01(\bR\bpromoted\x123\n" +
-	"\x16promoted_until_unix_ms\x18\x05 \x01(\x03R\x13promotedUntilUnixMs\"\x88\x01\n" +
-	"\fLinkSettings\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x16\n" +
+	"\x16promoted_until_unix_ms\x18\x05 \x01(\x03R\x13promotedUntilUnixMs\"\xba\x01\n" +
+	"\fLinkSettings\x12%\n" +
+	"\x0epause_revision\x18\x01 \x01(\x04R\rpauseRevision\x12%\n" +
+	"\x0elimit_revision\x18P \x01(\x04R\rlimitRevision\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12(\n" +
 	"\x10bytes_per_second\x18\x03 \x01(\x04R\x0ebytesPerSecond\x12\x1a\n" +
 	"\bcompares\x18\x04 \x01(\x04R\bcompares\"G\n" +
@@ -2461,7 +2478,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
-	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\xf2\x01\n" +
+	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\x8c\x02\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2469,7 +2486,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x121\n" +
 	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\x126\n" +
 	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
-	"movedStamp\"\x86\x03\n" +
+	"movedStamp\x12\x18\n" +
+	"\aevicted\x18P \x01(\bR\aevicted\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
 	"\n" +

@@ -306,6 +306,55 @@ func (JobState) EnumDescriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
+type StagingRow_State int32
+
+const (
+	StagingRow_ENDED  StagingRow_State = 0 // published, discarded or expired; its files are being removed
+	StagingRow_OPEN   StagingRow_State = 1
+	StagingRow_SEALED StagingRow_State = 2 // it is being published, and neither changes nor expires
+)
+
+// Enum value maps for StagingRow_State.
+var (
+	StagingRow_State_name = map[int32]string{
+		0: "ENDED",
+		1: "OPEN",
+		2: "SEALED",
+	}
+	StagingRow_State_value = map[string]int32{
+		"ENDED":  0,
+		"OPEN":   1,
+		"SEALED": 2,
+	}
+)
+
+func (x StagingRow_State) Enum() *StagingRow_State {
+	p := new(StagingRow_State)
+	*p = x
+	return p
+}
+
+func (x StagingRow_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StagingRow_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_rows_proto_enumTypes[5].Descriptor()
+}
+
+func (StagingRow_State) Type() protoreflect.EnumType {
+	return &file_messages_rows_proto_enumTypes[5]
+}
+
+func (x StagingRow_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StagingRow_State.Descriptor instead.
+func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{33, 0}
+}
+
 // Where a piece of a file is: one record in one volume.
 type Extent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3708,6 +3757,60 @@ func (x *CommandResult) GetRelease() *Release {
 	return nil
 }
 
+// staging row: S/<tenant>\0<address>. The address begins with the directory that owns the area (model.StagingAddress).
+// Its files are the rows f/<tenant>\0@<address><relative path>. The row is removed with the last of them.
+type StagingRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         StagingRow_State       `protobuf:"varint,1,opt,name=state,proto3,enum=tiercel.v1.StagingRow_State" json:"state,omitempty"`
+	ActiveMs      uint64                 `protobuf:"varint,2,opt,name=active_ms,json=activeMs,proto3" json:"active_ms,omitempty"` // the last write or change of state, on the clock of ExpiryRow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StagingRow) Reset() {
+	*x = StagingRow{}
+	mi := &file_messages_rows_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StagingRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StagingRow) ProtoMessage() {}
+
+func (x *StagingRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
+func (*StagingRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *StagingRow) GetState() StagingRow_State {
+	if x != nil {
+		return x.State
+	}
+	return StagingRow_ENDED
+}
+
+func (x *StagingRow) GetActiveMs() uint64 {
+	if x != nil {
+		return x.ActiveMs
+	}
+	return 0
+}
+
 type LinkStamp_Seen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -3718,7 +3821,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3833,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3771,7 +3874,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3886,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3833,7 +3936,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3845,7 +3948,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4316,7 +4419,16 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*O\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +
+	"\n" +
+	"StagingRow\x122\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x1c.tiercel.v1.StagingRow.StateR\x05state\x12\x1b\n" +
+	"\tactive_ms\x18\x02 \x01(\x04R\bactiveMs\"(\n" +
+	"\x05State\x12\t\n" +
+	"\x05ENDED\x10\x00\x12\b\n" +
+	"\x04OPEN\x10\x01\x12\n" +
+	"\n" +
+	"\x06SEALED\x10\x02*O\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
@@ -4368,106 +4480,109 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 	return file_messages_rows_proto_rawDescData
 }
 
-var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
 	(WorkerState)(0),             // 2: tiercel.v1.WorkerState
 	(JobKind)(0),                 // 3: tiercel.v1.JobKind
 	(JobState)(0),                // 4: tiercel.v1.JobState
-	(*Extent)(nil),               // 5: tiercel.v1.Extent
-	(*FileRow)(nil),              // 6: tiercel.v1.FileRow
-	(*ObjectLock)(nil),           // 7: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 8: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 9: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),          // 10: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 11: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 12: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 13: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 14: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 15: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 16: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 17: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 18: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 19: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 20: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 21: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 22: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 23: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 24: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 25: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 26: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 27: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 28: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 29: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 30: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 31: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 32: tiercel.v1.Settings
-	(*JobRow)(nil),               // 33: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 34: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 35: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 36: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 37: tiercel.v1.CommandResult
-	nil,                          // 38: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 39: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 40: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 41: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 42: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),         // 43: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),      // 44: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 45: tiercel.v1.BackupPin
-	(*Release)(nil),              // 46: tiercel.v1.Release
+	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
+	(*Extent)(nil),               // 6: tiercel.v1.Extent
+	(*FileRow)(nil),              // 7: tiercel.v1.FileRow
+	(*ObjectLock)(nil),           // 8: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 9: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 10: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),          // 11: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 12: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 13: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 14: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 15: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 16: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 17: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 18: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 19: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 20: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 21: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 22: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 23: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 24: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 25: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 26: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 27: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 28: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 29: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 30: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 31: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 32: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 33: tiercel.v1.Settings
+	(*JobRow)(nil),               // 34: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 35: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 36: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 37: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 38: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 39: tiercel.v1.StagingRow
+	nil,                          // 40: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 41: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 42: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 43: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 44: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),         // 45: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),      // 46: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 47: tiercel.v1.BackupPin
+	(*Release)(nil),              // 48: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
-	5,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	38, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	9,  // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	7,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	43, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	39, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	9,  // 6: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	5,  // 7: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	6,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	40, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	10, // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	8,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	45, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	41, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	10, // 6: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	6,  // 7: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 8: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	11, // 9: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	12, // 10: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	31, // 11: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	31, // 12: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	16, // 13: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	15, // 14: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	17, // 15: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	12, // 9: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	13, // 10: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	32, // 11: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	32, // 12: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	17, // 13: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	16, // 14: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	18, // 15: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 16: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	8,  // 17: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	40, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	17, // 19: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	44, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	44, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	22, // 22: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	37, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	41, // 24: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	9,  // 17: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	42, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	18, // 19: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	46, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	46, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	23, // 22: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	38, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	43, // 24: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	2,  // 25: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	26, // 26: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	27, // 26: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	2,  // 27: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
 	2,  // 28: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	36, // 29: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	35, // 30: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	32, // 31: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	30, // 32: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	31, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	29, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	31, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	45, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	28, // 37: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	37, // 29: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	36, // 30: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	33, // 31: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	31, // 32: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	32, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	30, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	32, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	47, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	29, // 37: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	3,  // 38: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	4,  // 39: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	34, // 40: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	42, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	46, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	43, // [43:43] is the sub-list for method output_type
-	43, // [43:43] is the sub-list for method input_type
-	43, // [43:43] is the sub-list for extension type_name
-	43, // [43:43] is the sub-list for extension extendee
-	0,  // [0:43] is the sub-list for field type_name
+	35, // 40: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	44, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	48, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 43: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4485,8 +4600,8 @@ func file_messages_rows_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   38,
+			NumEnums:      6,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

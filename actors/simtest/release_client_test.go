@@ -103,13 +103,12 @@ func (c releaseClient) anyCondition() (ifCurrent *string, text string) {
 	return &name, fmt.Sprintf(" if %q is current", name)
 }
 
-// contentOf returns what a listing of a directory shows. It leaves out managed staging directories below it.
+// contentOf returns what a listing of a directory shows.
 func (c releaseClient) contentOf(dir string, files []*messages.ListedFile) (content dirContent) {
 	for _, f := range files {
 		relative := strings.TrimPrefix(f.Path, dir)
 		i, p := slices.Index(releasePaths[:], relative), c.model.payloads[f.Row.Crc32C]
 		switch {
-		case model.InStaging("/" + relative):
 		case i < 0 || p == nil || content[i] != nil:
 			c.a.violate("a listing of %s shows %s, which no client has stored there", dir, f.Path)
 		default:
@@ -200,7 +199,7 @@ func (c releaseClient) moveOut() error {
 func (c releaseClient) removeAll(prefix string) error {
 	files, err := c.n.list(prefix)
 	for _, f := range files {
-		if err == nil && !model.InRecordsDir(f.Path) && !model.InStaging(f.Path) {
+		if err == nil && !model.InRecordsDir(f.Path) {
 			_, err = c.n.edge.Delete(c.n.ctx, clientTenant, f.Path, nil)
 		}
 	}

@@ -89,7 +89,9 @@ func (c releaseClient) publishManaged(wait time.Duration) (err error) {
 	if from.path, err = c.service.Stage(c.n.ctx, c.dir); err != nil {
 		return err
 	}
-	if err := c.stage(from); err != nil {
+	if err := c.stage(from); model.ReasonOf(err) == model.ReasonStagingEnded && c.now() >= expires {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	c.n.Sleep(c.n.ctx, wait)
@@ -104,7 +106,14 @@ func (c releaseClient) publish(name string, from staged, expires time.Duration) 
 	for range 3 {
 		o := c.begin(what, p.Name, func(s *dirState) []string { return s.publish(p.Name, from, ifCurrent, p.Keep) })
 		r, err := c.service.Publish(c.n.ctx, p)
-		switch err = c.end(o, summaryOf(r), err); {
+		published := err == nil
+		err = c.end(o, summaryOf(r), err)
+		if published && model.StagingOf(from.path) != "" {
+			if _, err := c.n.putBytes(model.PutRequest{Path: from.path + "late"}, nil); err == nil {
+				c.a.violate("%s has accepted a write after it was published", from.path)
+			}
+		}
+		switch {
 		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists),
 			o.result == "release_unreadable": // the model does not know which workers are down
 			c.forget(o, "staging directory ended")

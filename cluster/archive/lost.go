@@ -19,7 +19,7 @@ func LostPath(generation uint64, original string, volume, offset uint64, part ui
 	if part > 0 {
 		suffix += fmt.Sprintf(".part-%d", part)
 	}
-	path := fmt.Sprintf("%s/%d%s", LostFound, generation, original)
+	path := fmt.Sprintf("%s/%d%s", LostFound, generation, model.Destination(original))
 	if room := model.MaxPathBytes - len(suffix); len(path) > room {
 		path = path[:room]
 		for !utf8.ValidString(path) {

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -151,9 +152,15 @@ func (c *Catalog) derive(key, before, after string) {
 	if strings.HasPrefix(key, table.PrefixFile) {
 		if c.state.Schedule(key); after == "" {
 			c.state.ScheduleWaiting(key)
-		} else if model.InStaging(key) || strings.Contains(key, model.UploadsDir) {
-			c.state.RenewStaging(key)
+		} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); model.StagingOf(path) != "" {
+			c.state.RenewStaging(tenant, path, c.state.FileAt(key).GetAgesFromMs())
+		} else if strings.HasPrefix(path, model.UploadsDir) { // each part stores the record again
+			record := c.state.FileAt(key)
+			c.state.RenewStaging(tenant, lifecycle.TargetOf(record), record.GetAgesFromMs())
 		}
+	}
+	if strings.HasPrefix(key, table.Stagings.Prefix) {
+		c.state.Schedule(key)
 	}
 }
 

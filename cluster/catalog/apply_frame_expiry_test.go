@@ -41,9 +41,12 @@ func (f *frame) evict(m *messages.Evict) {
 		for _, x := range withContent(file.Row, f.valueBefore).Extents {
 			f.may(volumeKey(x.Volume), "evicted_at")
 			for _, need := range m.Needs {
-				if rules.Plan(file, 0).EvictRank != 0 && !model.InStaging(file.Path) &&
+				if rules.Plan(file, 0).EvictRank != 0 && model.StagingOf(file.Path) == "" &&
 					f.volume(x.Volume).MemberOn(need.Node) != nil {
-					t.delete(file.Path)
+					t.edit(file.Path, "-")
+					if l, linked := t.linkOver(file.Path); linked {
+						l.may(l.root+"d"+file.Path, "+")
+					}
 				}
 			}
 		}
@@ -60,6 +63,7 @@ func (f *frame) expire() {
 		f.mayIf(pin.ExpiresAtMs <= f.runningMs(), "c", "expired_snapshot", elementFields("pins", pin.Id, "-"))
 	}
 	f.expireLinkRows()
+	f.expireStagings()
 	f.eachChangedFile(tree.expireFile)
 }
 
@@ -69,16 +73,13 @@ func (t tree) expireFile(rules lifecycle.Rules, file lifecycle.File) {
 		t.expireRelease(place, rules.For(place.Directory).KeepReleases)
 		return
 	}
+	if model.StagingOf(path) != "" {
+		return
+	}
 	at, record := rules.Plan(file, uploadSeconds).RemoveAt, ""
 	if rest, isPart := strings.CutPrefix(path, model.PartsDir); isPart {
 		id, _, _ := strings.Cut(rest, "/")
 		record = model.UploadsDir + id
-	} else if model.InStaging(path) {
-		staged := strings.Replace(path, model.StagingRecordsDir, "/", 1) + "/"
-		at, record = 0, release.StagingRecord(release.StagingDir(staged))
-		if idle := cmp.Or(rules.For(staged).AbortSeconds, uploadSeconds); idle != 0 {
-			at = row.AgesFromMs + 1000*idle
-		}
 	}
 	if _, waits := t.ix.rows[t.key("f/", record)]; waits || at == 0 || at > t.runningMs() {
 		return
@@ -89,4 +90,28 @@ func (t tree) expireFile(rules lifecycle.Rules, file lifecycle.File) {
 		t.delete(path)
 	}
 	t.addGaps()
+}
+
+// expireStagings may end the staging areas that are idle, and empty those that have ended.
+func (f *frame) expireStagings() {
+	for name, row := range rowsBefore[*messages.StagingRow](f, "S/") {
+		tenant, area, _ := strings.Cut(name, "\x00")
+		idle, dir := f.cluster().Settings.GetUploadExpirySeconds(), model.Destination(area)
+		for i := range len(dir) + 1 {
+			rule := rowBefore[*messages.LifecycleRule](f, "o/"+tenant+"\x00"+dir[:i])
+			idle = cmp.Or(rule.GetAbortUploadsAfterSeconds(), idle)
+		}
+		if row.State == messages.StagingRow_ENDED ||
+			row.State == messages.StagingRow_OPEN && idle != 0 && row.ActiveMs+1000*idle <= f.runningMs() {
+			f.tree(tenant).endStaging(area)
+		}
+	}
+}
+
+// endStaging may remove a staging area and its files. It allows nothing for another directory.
+func (t tree) endStaging(area string) {
+	if area != "" && model.StagingOf(area) == area {
+		t.may(t.key("S/", area), "- state active_ms")
+		t.removeBelow(area)
+	}
 }

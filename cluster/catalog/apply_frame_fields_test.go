@@ -20,7 +20,7 @@ var rowTypes = map[byte]proto.Message{
 	'h': &messages.ExpiredRow{}, 'i': &messages.IdempotencyRow{}, 'l': &messages.LinkRow{},
 	'm': &messages.ManifestRow{}, 'o': &messages.LifecycleRule{}, 'p': &messages.VersioningRow{},
 	's': &messages.SessionRow{}, 't': &messages.TenantRow{}, 'u': &messages.UploadRow{}, 'v': &messages.VolumeRow{},
-	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{},
+	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{},
 }
 
 func decodeRow(key, value string) proto.Message {

@@ -13,7 +13,6 @@ import (
 	"tiercel/cluster/link"
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -30,6 +29,7 @@ func (f *frame) tree(tenant string) tree {
 		return t
 	}
 	f.mayBelow(t.key("z/f/", ""), "+ value")
+	f.mayBelow(t.key("z/S/", ""), "+ value")
 	f.may("t/"+tenant, "used_bytes files version_clock.newest_stamp version_clock.edited_at", clockReading)
 	f.may("h/"+tenant, "spans.+")
 	f.mayBelow("M/", "*")
@@ -40,7 +40,12 @@ func (f *frame) tree(tenant string) tree {
 	return t
 }
 
-func (t tree) key(table, path string) string { return table + t.tenant + "\x00" + path }
+func (t tree) key(table, path string) string {
+	if table == "f/" {
+		return pathKey(t.tenant, path)
+	}
+	return table + t.tenant + "\x00" + path
+}
 
 func (t tree) current(path string) *messages.FileRow {
 	return rowBefore[*messages.FileRow](t.frame, t.key("f/", path))
@@ -70,17 +75,10 @@ func (t tree) below(prefix string) map[string]*messages.FileRow {
 	return rowsBefore[*messages.FileRow](t.frame, t.key("f/", prefix))
 }
 
-// directory is below without the staging directories in dir.
-func (t tree) directory(dir string) map[string]*messages.FileRow {
-	rows := t.below(dir)
-	maps.DeleteFunc(rows, func(name string, _ *messages.FileRow) bool { return model.InStaging("/" + name) })
-	return rows
-}
-
 // rules returns the versioning rule and the lock rule of a path. Either may be nil.
 func (t tree) rules(path string) (rule *messages.VersioningRow, locks *messages.LockRule) {
 	for i := range path {
-		if path[i] == '/' && !model.InRecordsDir(path) && !model.InStaging(path) {
+		if path[i] == '/' && !model.InRecordsDir(path) && model.StagingOf(path) == "" {
 			rule = cmp.Or(rowBefore[*messages.VersioningRow](t.frame, t.key("p/", path[:i+1])), rule)
 			locks = cmp.Or(rule.GetLock(), locks)
 		}
@@ -149,7 +147,7 @@ func (t tree) store(path string, want *messages.FileRow, except ...string) {
 		targets = []string{lifecycle.TargetOf(want), lifecycle.TargetOf(cmp.Or(t.current(path), want))}
 	}
 	for _, target := range targets {
-		t.edit(release.StagingRecord(release.StagingDir(target)), "ages_from_ms")
+		t.may(t.key("S/", model.StagingOf(target)), "active_ms")
 	}
 }
 
@@ -240,7 +238,7 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	want.ContentType, want.ModifiedUnixMs = file.ContentType, cmp.Or(file.ModifiedUnixMs, t.cmd.ProposedUnixMs)
 	want.Extents, want.Manifest, want.ManifestExtents = content.GetExtents(), content.GetManifest(), 0
 	want.SharedCharge = 0
-	if model.InStaging(file.Path) && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {
+	if model.StagingOf(file.Path) != "" && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {
 		want.SharedCharge = content.GetSharedCharge()
 	}
 	if !inPlace || file.LinkStamp != nil {

@@ -25,7 +25,7 @@ func (f *frame) link(row *messages.LinkRow) linked {
 func (t tree) linkOver(path string) (linked, bool) {
 	for _, key := range t.ix.keysBelow("l/") {
 		row := rowBefore[*messages.LinkRow](t.frame, key)
-		if link.Covers(row.Scope, t.tenant, path) && !model.InStaging(path) {
+		if link.Covers(row.Scope, t.tenant, path) {
 			return t.link(row), true
 		}
 	}
@@ -88,7 +88,7 @@ func (l linked) stampDirectory(dir string) {
 	for _, table := range []string{"d", "p", "w"} {
 		l.mayBelow(l.root+table+dir, "*")
 	}
-	for name := range l.directory(dir) {
+	for name := range l.below(dir) {
 		l.edit(dir+name, "link_stamp")
 	}
 }
@@ -178,7 +178,7 @@ func (l linked) offerRecord(in *messages.LinkEntry, place release.Place) {
 	l.editRecord(r, "+ meta modified_unix_ms")
 	if in.Stamp.Activation != nil {
 		l.activate(r, release.FilesDir(dir, r.Id))
-		for name, row := range l.directory(dir) {
+		for name, row := range l.below(dir) {
 			l.keepLoser(dir+name, row)
 		}
 	}
@@ -214,7 +214,7 @@ func (l linked) ack(m *messages.ChangeLink) {
 		l.mayIf(ack.Sent, key, "since_unix_ms first_change")
 		l.mayIf(ack.Sent && ack.Change == rowBefore[*messages.LinkPending](l.frame, key).GetChange(), key, "-")
 		if place, ok := release.Parse(ack.Path); ok {
-			for name, row := range l.directory(place.Directory) {
+			for name, row := range l.below(place.Directory) {
 				if row.Lock != nil {
 					l.amend(place.Directory+name, 0, "")
 				}

@@ -18,8 +18,8 @@ import (
 // This file has the random commands for files, versions, rules, releases and links.
 
 func (s *randomSite) dir() string {
-	if staging := s.anyKey(pathKey(s.tenant, model.StagingRecordsDir)); staging != "" && s.oneIn(8) {
-		return "/" + staging + "/"
+	if staging := s.anyKey("S/" + s.tenant + "\x00"); staging != "" && s.oneIn(8) {
+		return staging
 	}
 	return oneOf(s, siteDirs...)
 }
@@ -273,8 +273,10 @@ func (s *randomSite) links() {
 		m.Kind = &messages.ChangeLink_Dial{Dial: &messages.LinkDial{TokenName: decimal(s.index)}}
 	case n < 6:
 		m.Kind = &messages.ChangeLink_Merge{Merge: &messages.LinkTerms{
-			Role:     oneOf(s, nil, &messages.LinkRole{Epoch: s.some(4), Source: s.name, Promoted: true}),
-			Settings: oneOf(s, nil, &messages.LinkSettings{Revision: s.index, Paused: s.oneIn(2), BytesPerSecond: 9}),
+			Role: oneOf(s, nil, &messages.LinkRole{Epoch: s.some(4), Source: s.name, Promoted: true}),
+			Settings: oneOf(s, nil, &messages.LinkSettings{
+				PauseRevision: s.index, Paused: s.oneIn(2), BytesPerSecond: 9,
+			}),
 		}}
 	case n < 12:
 		sites := []*messages.LinkSite{s.linkPage(state).GetSite(), s.peer.linkPage(state).GetSite()}

@@ -46,11 +46,11 @@ func (t tree) shareFile(path string) {
 func (t tree) publish(m *messages.ChangeRelease) {
 	r, from := t.res.Release, cmp.Or(m.From, m.Directory)
 	if m.From != "" {
-		for name := range t.directory(from) {
+		for name := range t.below(from) {
 			t.shareFile(from + name)
 			t.delete(from + name)
 		}
-		t.edit(release.StagingRecord(from), "-")
+		t.endStaging(from)
 	}
 	if known := t.release(m.Directory, m.Name); known != nil {
 		t.editRecord(known, "meta./staged")
@@ -58,7 +58,7 @@ func (t tree) publish(m *messages.ChangeRelease) {
 	}
 	stored := release.FilesDir(m.Directory, r.Id)
 	t.removeBelow(stored) // of a deleted release with the same id
-	for name, row := range t.directory(from) {
+	for name, row := range t.below(from) {
 		if plain := t.current(m.Directory + name); plain != nil && plain.Crc32C == row.Crc32C {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory
 			t.addVersion(stored+name, plain, nil, sharedCharge, restamped(plain))
@@ -71,7 +71,7 @@ func (t tree) publish(m *messages.ChangeRelease) {
 
 // activate may make the directory of a release equal to another one. Its directory markers stay.
 func (t tree) activate(r *messages.Release, from string) {
-	dir, files := r.Directory, t.directory(from)
+	dir, files := r.Directory, t.below(from)
 	t.switchCurrent(dir)
 	for name, row := range files {
 		t.shareFile(from + name)
@@ -80,7 +80,7 @@ func (t tree) activate(r *messages.Release, from string) {
 			t.addVersion(dir+name, row, nil, "modified_unix_ms link_stamp", sharedCharge)
 		}
 	}
-	for name := range t.directory(dir) {
+	for name := range t.below(dir) {
 		if files[name] == nil && !release.IsMarker(dir+name) {
 			t.delete(dir + name)
 		}

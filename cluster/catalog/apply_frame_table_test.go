@@ -33,10 +33,10 @@ var frames = map[string]func(*frame){
 	"move_file":    frameFor(func(f *frame, m *messages.MoveFile) { f.tree(m.Tenant).move(m.From, m.To) }),
 	"move_directory": frameFor(func(f *frame, m *messages.MoveDirectory) {
 		t := f.tree(m.Tenant)
-		for name := range t.directory(m.From) {
+		for name := range t.below(m.From) {
 			t.move(m.From+name, m.To+name)
 		}
-		t.edit(release.StagingRecord(m.From), "-")
+		t.endStaging(m.From)
 	}),
 	"stage_extents": frameFor(func(f *frame, m *messages.StageExtents) {
 		id := hex16(cmp.Or(m.Upload, f.index))
@@ -96,11 +96,10 @@ var frames = map[string]func(*frame){
 	"change_release/LEASE":     releaseFrame(tree.changeLease),
 	"change_release/END_LEASE": releaseFrame(tree.changeLease),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {
-		t.may(t.key("f/", release.StagingRecord(t.res.Details["path"])), "+")
+		t.may(t.key("S/", t.res.Details["path"]), "+")
 	}),
 	"change_release/DISCARD": treeFrame(func(t tree, m *messages.ChangeRelease) {
-		t.removeBelow(m.From)
-		t.edit(release.StagingRecord(m.From), "-")
+		t.endStaging(m.From)
 	}),
 
 	// Links.
@@ -226,6 +225,7 @@ var frames = map[string]func(*frame){
 	"set_settings": func(f *frame) {
 		f.may("c", "settings")
 		f.may("z/f/", "+ value")
+		f.may("z/S/", "+ value")
 	},
 	"set_license": func(f *frame) { f.changeLicense("license") },
 	"note_license_time": func(f *frame) {
@@ -277,7 +277,7 @@ var frames = map[string]func(*frame){
 // Fields that change together.
 const (
 	skippedReplicas = "next_replica_gen never_given.+ never_given.*.below"
-	walkRequest     = "terms.settings.revision terms.settings.compares"
+	walkRequest     = "terms.settings.compares"
 	linkDates       = "latest_unix_ms misdated_before misdated_files"
 	clockReading    = "version_clock.span version_clock.era_starts"
 	ownCharge       = "charged_bytes charged_meta_bytes"

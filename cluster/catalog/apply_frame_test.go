@@ -132,7 +132,7 @@ func (f *frame) mayIf(condition bool, name string, fields ...string) {
 
 func splitFields(fields []string) []string { return strings.Fields(strings.Join(fields, " ")) }
 
-func pathKey(tenant, path string) string { return "f/" + tenant + "\x00" + path }
+func pathKey(tenant, path string) string { return namespace.FileKey(tenant, path) }
 
 // rowName identifies a row across a command. A version of a file keeps its name when it becomes an old version or the
 // current one. Other rows, including the records of releases, are named by their keys.
@@ -142,7 +142,7 @@ func rowName(key string, row proto.Message) string {
 		return key
 	}
 	tenant, path := namespace.SplitFileKey(rest)
-	if place, _ := release.Parse(path); model.IsReleaseRow(path) && place.Kind != release.KindFile {
+	if place, _ := release.Parse(path); model.InReleasesDir(path) && place.Kind != release.KindFile {
 		return key
 	}
 	return pathKey(tenant, path) + "\x01" + decimal(row.(*messages.FileRow).VersionID())

@@ -37,6 +37,7 @@ func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages
 		&core.Event{OldSettings: c.state.ClusterRow.Settings, NewSettings: row.Settings})
 	if row.Settings.UploadExpirySeconds != c.state.ClusterRow.Settings.GetUploadExpirySeconds() {
 		c.state.Reschedule(table.PrefixFile)
+		c.state.Reschedule(table.Stagings.Prefix)
 	}
 	c.state.SetCluster(row)
 	return &messages.CommandResult{Version: e.Index}

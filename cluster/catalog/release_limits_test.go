@@ -80,13 +80,3 @@ func TestRelease_ChargesLargeMetadataForEachRow(t *testing.T) {
 	r.mustDo(deleteFile(llm+"w", nil))
 	assert.Zero(t, r.usedBytes())
 }
-
-func TestMoveDirectory_SkipsALimitedNumberOfStagingDirectories(t *testing.T) {
-	r := largeRig(t)
-	r.load(model.MaxReleaseFiles+1, func(i int) *messages.Command {
-		return r.put(fmt.Sprintf("/m/%d/%s/s/w", i, model.StagingSegment), 1)
-	})
-	res, err := r.c.Apply(r.index+1, moveDirectory("/m/", "/x/", false))
-	require.NoError(t, err)
-	assert.Equal(t, model.ReasonTooManyFiles, res.Details["reason"])
-}

@@ -41,9 +41,7 @@ func (m *releaseModel) anyPath() string { return m.anyDir() + pickOne(m, "a", "b
 func sizes(dir string, page *messages.ListReply) map[string]uint64 {
 	found := map[string]uint64{}
 	for _, f := range page.Files {
-		if path := strings.TrimPrefix(f.Path, dir); !model.InStaging("/" + path) {
-			found[path] = f.Row.SizeBytes
-		}
+		found[strings.TrimPrefix(f.Path, dir)] = f.Row.SizeBytes
 	}
 	return found
 }
@@ -131,7 +129,7 @@ func (m *releaseModel) step() {
 	case change.Action == messages.ChangeRelease_DELETE:
 		m.releases = slices.DeleteFunc(m.releases, func(x *messages.Release) bool { return x.Id == r.Id })
 	}
-	if res.Release != nil && change.From == m.from {
+	if len(m.stagings()) == 0 {
 		m.mustDo(limitFiles(1e6))
 		m.from = m.staging(llm)
 	}

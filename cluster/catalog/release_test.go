@@ -2,7 +2,6 @@ package catalog_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -116,8 +115,7 @@ func TestPublish_ReplacesAFileWhoseChecksumIsTheSame(t *testing.T) {
 func TestRelease_CannotBeChangedByPath(t *testing.T) {
 	r := newRig(t)
 	stored := release.FilePath(r.published("a", 5), llm+"w")
-	record := release.StagingRecord(r.staging(llm))
-	for _, path := range []string{stored, release.NamePath(llm, "a"), release.CurrentPath(llm), record} {
+	for _, path := range []string{stored, release.NamePath(llm, "a"), release.CurrentPath(llm)} {
 		for _, cmd := range []*messages.Command{
 			r.put(path, 5), deleteFile(path, nil), moveFile(path, "/x", true), moveFile(llm+"w", path, true),
 			setMeta(path, 0, "/tags", "x"), changeVersion(messages.ChangeVersion_DELETE, path, 0), r.putSame(path, 6),
@@ -186,26 +184,6 @@ func TestKeepReleases_SparesTheNewestTheCurrentAndTheMarked(t *testing.T) {
 	r.mustDo(changeRelease(messages.ChangeRelease_SET_KEEP, llm, "e"))
 	r.pass(time.Second)
 	assert.Equal(t, []string{"new", "a"}, r.releaseNames())
-}
-
-func TestStaging_ExpiresAsAWhole(t *testing.T) {
-	r := versionedRig(t)
-	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/m/", ExpireAfterSeconds: 5, AbortUploadsAfterSeconds: 100}))
-	from := r.staging(llm)
-	assert.True(t, strings.HasPrefix(from, "/m/.tiercel-staging/"), from)
-	for _, name := range []string{"a", "a", "b"} {
-		r.mustDo(r.put(from+name, 1))
-		r.pass(99 * time.Second)
-	}
-	assert.Len(t, r.listed(&messages.List{Prefix: from, Of: messages.List_VERSIONS}), 2)
-	r.pass(2 * time.Second)
-	assert.Empty(t, r.versions())
-	r.mustDo(r.put(from+"late", 1))
-	r.refusesFor(model.ReasonNoStaging, publishFrom(from, llm, "a"))
-	r.refusesFor(model.ReasonNoStaging, moveDirectory(from, "/x/", false))
-	r.mustDo(changeRelease(messages.ChangeRelease_DISCARD, "", "", func(m *messages.ChangeRelease) { m.From = from }))
-	assert.Empty(t, r.versions())
-	assert.True(t, strings.HasPrefix(r.staging("/top/"), "/top/.tiercel-staging/"))
 }
 
 func TestResolve_TakesTheDeepestDirectory(t *testing.T) {

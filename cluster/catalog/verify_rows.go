@@ -29,6 +29,9 @@ func (a *audit) row(key, value string) {
 	switch prefix {
 	case table.PrefixFile:
 		a.fileRow(key, rest, value)
+	case table.Stagings.Prefix:
+		a.decode(key, value, &messages.StagingRow{})
+		a.planned(key, expiry.Deadlines(a.c.state.StagingPlan(rest)))
 	case table.PrefixManifest:
 		a.manifestRow(key, rest, value)
 	case table.PrefixEvent:
@@ -123,6 +126,10 @@ func (a *audit) fileRow(key, rest, value string) {
 	}
 	if row.SharedCharge != 0 {
 		a.tally.add(pairCharge, table.IDKey(table.PrefixCharge, row.SharedCharge)+tenant, 1)
+	}
+	if area := model.StagingOf(path); area != "" &&
+		table.Stagings.Get(&a.c.state, namespace.StagingName(tenant, area)) == nil {
+		a.problem("file %q belongs to no staging area", key)
 	}
 	if row.Lock != nil &&
 		(a.c.state.LockRuleFor(tenant, path) == nil || !namespace.Enabled(a.c.state.RuleFor(tenant, path))) {

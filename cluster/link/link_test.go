@@ -96,19 +96,35 @@ func TestHandOver_WaitsUntilTheSourceHasStoppedAndSentEverything(t *testing.T) {
 func TestMerge_GivesBothClustersTheSameTerms(t *testing.T) {
 	ascending := []*messages.LinkTerms{
 		{Role: &messages.LinkRole{Epoch: 2, Source: "b", Switching: true},
-			Settings: &messages.LinkSettings{Revision: 1}},
+			Settings: &messages.LinkSettings{}},
 		{Role: &messages.LinkRole{Epoch: 2, Source: "a"},
-			Settings: &messages.LinkSettings{Revision: 1, BytesPerSecond: 1}},
-		{Role: &messages.LinkRole{Epoch: 2, Source: "b"}, Settings: &messages.LinkSettings{Revision: 1, Compares: 1}},
+			Settings: &messages.LinkSettings{BytesPerSecond: 1}},
+		{Role: &messages.LinkRole{Epoch: 2, Source: "b"},
+			Settings: &messages.LinkSettings{BytesPerSecond: 1, Compares: 1}},
 		{Role: &messages.LinkRole{Epoch: 2, Source: "a", Promoted: true},
-			Settings: &messages.LinkSettings{Revision: 1, Paused: true}},
-		{Role: &messages.LinkRole{Epoch: 3, Source: "a"}, Settings: &messages.LinkSettings{Revision: 2}},
+			Settings: &messages.LinkSettings{LimitRevision: 1, Compares: 1, Paused: true}},
+		{Role: &messages.LinkRole{Epoch: 3, Source: "a"},
+			Settings: &messages.LinkSettings{PauseRevision: 1, LimitRevision: 1, Compares: 1}},
 	}
 	for i, a := range ascending {
 		for j, b := range ascending {
 			assert.True(t, proto.Equal(ascending[max(i, j)], Merge(a, b)), "%d and %d", i, j)
 		}
 	}
+}
+
+func TestMerge_AChangeOfOneSettingUndoesNoOther(t *testing.T) {
+	type settings = messages.LinkSettings
+	west := &settings{Paused: true}
+	east := Edited(west, func(s *settings) { s.Paused = false })
+	for range 3 {
+		west = Edited(west, func(s *settings) { s.Compares++ })
+		west = Edited(west, func(s *settings) { s.BytesPerSecond = 9 })
+	}
+	want := &settings{PauseRevision: 1, BytesPerSecond: 9, LimitRevision: 3, Compares: 3}
+	assert.True(t, proto.Equal(want, mergeSettings(east, west)))
+	assert.True(t, proto.Equal(want, mergeSettings(west, east)))
+	assert.True(t, mergeSettings(east, Edited(west, func(s *settings) { s.Paused = true })).Paused)
 }
 
 func TestScope_IsWholeDirectoriesOutsideOfTheClustersOwn(t *testing.T) {

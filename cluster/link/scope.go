@@ -50,7 +50,7 @@ func Covers(scope *messages.LinkScope, tenant, path string) bool {
 	if place, _ := release.Parse(path); place.Kind == release.KindName || place.Kind == release.KindFile {
 		path = place.Directory
 	}
-	return tenant == scope.Tenant && Excluded(path) == "" &&
+	return tenant == scope.Tenant && Excluded(path) == "" && model.StagingOf(path) == "" &&
 		slices.ContainsFunc(scope.Prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 

@@ -93,7 +93,7 @@ func ValidStamp(s *messages.LinkStamp, link uint64) bool {
 // absent here under the same activation.
 func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 	order := Compare(incoming, local.Stamp)
-	neverArrived := local.Row == nil && local.Stamp.GetPublished() && !incoming.GetPublished()
+	neverArrived := local.Row == nil && !local.Evicted && local.Stamp.GetPublished() && !incoming.GetPublished()
 	return order > 0 || order == 0 && (local.Lost || neverArrived)
 }
 
@@ -151,7 +151,7 @@ func Equal(a, b *messages.LinkEntry) bool {
 // so absence never deletes. A file that the target of a one-way link had before the link stays where it is.
 func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry) bool {
 	if own.Stamp != nil {
-		return !own.Lost && Replaces(Plain(own.Stamp), other)
+		return !own.Lost && !own.Evicted && Replaces(Plain(own.Stamp), other)
 	}
 	return own.Row != nil && other.Stamp == nil &&
 		(row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)

@@ -3,6 +3,8 @@ package link
 import (
 	"cmp"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/messages"
 )
 
@@ -16,13 +18,41 @@ func Merge(a, b *messages.LinkTerms) *messages.LinkTerms {
 	) < 0 {
 		merged.Role = y
 	}
-	if x, y := a.Settings, b.GetSettings(); y != nil && cmp.Or(
-		cmp.Compare(x.Revision, y.Revision), compareFlags(x.Paused, y.Paused), cmp.Compare(x.Compares, y.Compares),
-		cmp.Compare(x.BytesPerSecond, y.BytesPerSecond),
-	) < 0 {
-		merged.Settings = y
+	if b.GetSettings() != nil {
+		merged.Settings = mergeSettings(a.Settings, b.Settings)
 	}
 	return merged
+}
+
+// mergeSettings takes the newer value of each setting, so that a change of one never undoes a change of another.
+func mergeSettings(x, y *messages.LinkSettings) *messages.LinkSettings {
+	pause, limit := x, x
+	if cmp.Or(cmp.Compare(x.PauseRevision, y.PauseRevision), compareFlags(x.Paused, y.Paused)) < 0 {
+		pause = y
+	}
+	if cmp.Or(cmp.Compare(x.LimitRevision, y.LimitRevision), cmp.Compare(x.BytesPerSecond, y.BytesPerSecond)) < 0 {
+		limit = y
+	}
+	return &messages.LinkSettings{
+		Paused: pause.Paused, PauseRevision: pause.PauseRevision,
+		BytesPerSecond: limit.BytesPerSecond, LimitRevision: limit.LimitRevision,
+		Compares: max(x.Compares, y.Compares),
+	}
+}
+
+// Edited returns the settings after an edit. Each setting that the edit assigns gets a new revision, even if it keeps
+// its value: the other cluster may have changed it.
+func Edited(old *messages.LinkSettings, edit func(*messages.LinkSettings)) *messages.LinkSettings {
+	next, other := proto.CloneOf(old), &messages.LinkSettings{Paused: !old.Paused, BytesPerSecond: ^old.BytesPerSecond}
+	edit(next)
+	edit(other) // only the assigned settings are equal afterwards
+	if next.Paused == other.Paused {
+		next.PauseRevision++
+	}
+	if next.BytesPerSecond == other.BytesPerSecond {
+		next.LimitRevision++
+	}
+	return next
 }
 
 func compareFlags(a, b bool) int {
@@ -39,7 +69,8 @@ func compareFlags(a, b bool) int {
 func ValidTerms(t *messages.LinkTerms, one, other string) bool {
 	role := t.GetRole()
 	return (role == nil || role.Source == one || role.Source == other) &&
-		max(role.GetEpoch(), t.GetSettings().GetRevision()) < maxCount
+		max(role.GetEpoch(), t.GetSettings().GetPauseRevision(), t.GetSettings().GetLimitRevision(),
+			t.GetSettings().GetCompares()) < maxCount
 }
 
 // Writable reports whether the clients of the cluster that has this row may change the link's files.
@@ -79,6 +110,11 @@ func NextWalk(last *messages.LinkWalk, terms *messages.LinkTerms, own, peer *mes
 		})
 	}
 	return walk
+}
+
+// WalkedSince reports whether a walk has ended that began after a time on the clock of either cluster.
+func WalkedSince(walk *messages.LinkWalk, unixMs int64) bool {
+	return walk.GetEndedUnixMs() != 0 && walk.StartedUnixMs > unixMs+maxSkewMs
 }
 
 // Verifies reports whether a walk has begun and ended under one master of a cluster.

@@ -20,7 +20,6 @@ const (
 // Values of DetailReason in errors about releases.
 const (
 	ReasonNoRelease      = "no_release"      // not_found: the release is missing, not just a file of it
-	ReasonNoStaging      = "no_staging"      // not_found: a managed staging directory has ended, or never existed
 	ReasonEmptyDirectory = "empty_directory" // not_found: there is nothing to publish or to rename
 	ReasonReleaseExists  = "release_exists"  // conflict: the name has other content
 	ReasonStagedTier     = "staged_tier"     // conflict: a staged file is less durable than its target
@@ -34,10 +33,6 @@ const (
 const (
 	// ReleasesDir holds the rows of a tenant's releases (cluster/release). No client may name a path in it.
 	ReleasesDir = RecordsDir + "releases/"
-	// StagingRecordsDir holds one record for each managed staging directory.
-	StagingRecordsDir = RecordsDir + "staging/"
-	// StagingSegment is the name of the directories that hold managed staging directories.
-	StagingSegment = ".tiercel-staging"
 	// ReleaseSegment separates a directory from the rows of its releases, below ReleasesDir.
 	ReleaseSegment = ".@"
 	// DirectoryMarker is the name of the file that stands for an S3 key that ends with "/".
@@ -46,14 +41,6 @@ const (
 
 // InReleasesDir reports whether a path or a prefix is inside ReleasesDir.
 func InReleasesDir(path string) bool { return strings.HasPrefix(path, ReleasesDir) }
-
-// IsReleaseRow reports whether only the commands of releases may change the row at a path.
-func IsReleaseRow(path string) bool {
-	return InReleasesDir(path) || strings.HasPrefix(path, StagingRecordsDir)
-}
-
-// InStaging reports whether a path or a prefix is below a directory named StagingSegment.
-func InStaging(path string) bool { return strings.Contains(path, "/"+StagingSegment+"/") }
 
 // AsDirectory returns a path with "/" at its end. An empty path stays empty.
 func AsDirectory(path string) string {
@@ -106,10 +93,10 @@ func CheckDirectory(dir string) error {
 
 // CheckReleaseDirectory is CheckDirectory for a directory that may have releases.
 func CheckReleaseDirectory(dir string) error {
-	if len(dir) > MaxReleaseDirectoryBytes || InStaging(dir) || strings.Contains(dir, "/"+ReleaseSegment+"/") {
+	if len(dir) > MaxReleaseDirectoryBytes || StagingOf(dir) != "" || strings.Contains(dir, "/"+ReleaseSegment+"/") {
 		return Errorf(CodeInvalidArgument, "check directory",
-			"a directory with releases has at most %d bytes, and no segment %q or %q",
-			MaxReleaseDirectoryBytes, StagingSegment, ReleaseSegment)
+			"a directory with releases has at most %d bytes, has no segment %q, and is not in a staging area",
+			MaxReleaseDirectoryBytes, ReleaseSegment)
 	}
 	return CheckDirectory(dir)
 }

@@ -29,11 +29,13 @@ func CheckChange(m *messages.ChangeRelease) error {
 		messages.ChangeRelease_END_LEASE:
 		return cmp.Or(inDirectory, model.CheckReleaseRef(m.Name))
 	case messages.ChangeRelease_STAGE:
+		if inDirectory == nil && model.StagingOf(model.StagingAddress(m.Directory, 0)) == "" {
+			return invalid("%s cannot have staging areas", m.Directory)
+		}
 		return inDirectory
 	case messages.ChangeRelease_DISCARD:
-		if StagingDir(m.From) != m.From {
-			return invalid("only a managed staging directory can be discarded, such as /models/%s/ID/",
-				model.StagingSegment)
+		if model.StagingOf(m.From) != m.From {
+			return invalid("only a path that POST /releases/staging has returned can be discarded")
 		}
 		return model.CheckDirectory(m.From)
 	}
@@ -45,9 +47,7 @@ func checkFrom(dir, from string) error {
 	switch {
 	case from == "":
 		return nil
-	case model.InStaging(from) && StagingDir(from) == "":
-		return invalid("%.200s holds staging directories; name one of them", from)
-	case !model.InStaging(from) && overlap(dir, from):
+	case overlap(dir, from):
 		return invalid("the staging directory and the directory of the release must not contain each other")
 	}
 	return model.CheckDirectory(from)
@@ -62,7 +62,10 @@ func CheckMove(m *messages.MoveDirectory) error {
 	return err
 }
 
-func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
+// overlap reports whether one directory contains the other. No directory contains a staging area.
+func overlap(a, b string) bool {
+	return model.StagingOf(a) == model.StagingOf(b) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
+}
 
 func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "release", format, args...)

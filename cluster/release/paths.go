@@ -67,19 +67,3 @@ func UserPath(stored string) string {
 
 // IsMarker reports whether a path is that of an S3 directory marker, which is no file of a release.
 func IsMarker(path string) bool { return strings.HasSuffix(path, "/"+model.DirectoryMarker) }
-
-// StagingDir returns the managed staging directory that contains a path or a prefix, or "".
-func StagingDir(path string) string {
-	const segment = "/" + model.StagingSegment + "/"
-	_, rest, found := strings.Cut(path, segment)
-	_, rest, closed := strings.Cut(rest, "/")
-	if !found || !closed || model.InRecordsDir(path) {
-		return ""
-	}
-	return path[:len(path)-len(rest)]
-}
-
-// StagingRecord returns the stored path of the record of a managed staging directory.
-func StagingRecord(staging string) string {
-	return model.StagingRecordsDir + strings.Trim(staging, "/")
-}

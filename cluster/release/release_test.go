@@ -16,8 +16,7 @@ func TestCheckChange_RejectsBadNamesAndDirectories(t *testing.T) {
 		valid           bool
 	}{
 		{"/m/", "step-1.0_A", "/s/", true},
-		{"/m/", "a", "/m/.tiercel-staging/1/", true},
-		{"/m/", "a", "/m/.tiercel-staging/", false},
+		{"/m/", "a", model.StagingAddress("/m/", 1), true},
 		{"/m/", "a", "/m/s/", false},
 		{"/m/d/", "a", "/m/", false},
 		{"/m/", "a", model.ReleasesDir, false},
@@ -28,7 +27,7 @@ func TestCheckChange_RejectsBadNamesAndDirectories(t *testing.T) {
 		{"/", "a", "", false},
 		{"/m", "a", "", false},
 		{"/m/.@/files/", "a", "", false},
-		{"/m/.tiercel-staging/1/", "a", "", false},
+		{model.StagingAddress("/m/", 1), "a", "", false},
 	} {
 		err := CheckChange(&messages.ChangeRelease{
 			Tenant: "t", Action: messages.ChangeRelease_PUBLISH, Directory: c.dir, Name: c.name, From: c.from,

@@ -77,6 +77,7 @@ func (t *Table) Why(path string) (tier model.Tier, reason string) {
 
 // match returns the rule that decides, and how the path relates to its pattern, or "" if none matches.
 func (t *Table) match(path string) (_ rule, relation string) {
+	path = model.Destination(path)
 	for _, r := range t.suffixes {
 		if strings.HasSuffix(path, r.pattern) {
 			return r, "ends in"

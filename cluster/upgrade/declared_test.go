@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "13 0a5f104954ce2ce5"
+const recordedSchema = "13 ff226c3c819a8271"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

@@ -75,6 +75,11 @@ type StagingRequest struct {
 	Directory string `json:"directory"`
 }
 
+// StagingList has the staging areas of a tenant.
+type StagingList struct {
+	Paths []string `json:"paths"`
+}
+
 // Staging is a managed staging directory. It expires as a whole when it is idle.
 type Staging struct {
 	Path string `json:"path"` // ends in "/"

@@ -165,6 +165,18 @@ func Stage(c *request.Call) error {
 	return c.AnswerValueAs(fasthttp.StatusCreated, api.Staging{Path: path})
 }
 
+// ListStagings answers GET /releases/staging.
+func ListStagings(c *request.Call) error {
+	areas, err := Releases(c).Stagings(c.Context())
+	if err != nil {
+		return err
+	}
+	if err := c.AnswerValue(api.StagingList{Paths: append([]string{}, areas...)}); err != nil {
+		return err
+	}
+	return c.ChargeResponse()
+}
+
 // Discard answers DELETE /releases/staging?path=: 204.
 func Discard(c *request.Call) error {
 	if err := requireParams(c, "path"); err != nil {

@@ -1,29 +1,55 @@
 package hub
 
 import (
+	"context"
 	"time"
 
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
+// The protocol has no pages for the files in the description of a repository, so a large release is described without
+// them. Clients then list its tree. A shortened list would make them download a part of the release without an error.
+const (
+	maxSiblings         = 10_000
+	maxSiblingPathBytes = 1 << 20
+)
+
+type sibling struct {
+	Path string `json:"rfilename"`
+	Size uint64 `json:"size"`
+}
+
 // sendInfo answers with the description of a repository at one release.
 func (c call) sendInfo(r *messages.Release) error {
-	type sibling struct {
-		Path string `json:"rfilename"`
-		Size uint64 `json:"size"`
-	}
-	files, err := c.releases.AllFiles(c.Context(), r)
+	siblings, err := siblingsOf(c.Context(), c.releases, r)
 	if err != nil {
 		return err
-	}
-	siblings := make([]sibling, len(files))
-	for i, f := range files {
-		siblings[i] = sibling{f.Path[len(r.Directory):], f.Row.GetSizeBytes()}
 	}
 	return c.answer(map[string]any{
 		"id": c.repo, "sha": r.Id, "lastModified": createdAt(r), "siblings": siblings, "tags": []string{},
 		"private": true,
 	})
+}
+
+// siblingsOf returns all files of a release, or nil if they exceed the limits.
+func siblingsOf(ctx context.Context, s releases.Service, r *messages.Release) (all []sibling, _ error) {
+	bytes := 0
+	for after, more := "", r.Files <= maxSiblings; more; more = after != "" {
+		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range page.Files {
+			all = append(all, sibling{f.Path[len(r.Directory):], f.Row.GetSizeBytes()})
+			bytes += len(f.Path)
+		}
+		if bytes > maxSiblingPathBytes {
+			return nil, nil
+		}
+		after = page.Next
+	}
+	return all, nil
 }
 
 // sendRefs answers with the releases as tags, and the current one as the branch "main".

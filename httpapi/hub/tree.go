@@ -13,6 +13,12 @@ import (
 // maxPaths limits the paths of one paths-info request.
 const maxPaths = 1000
 
+// A page of a recursive listing ends after the file at which it reaches maxPageBytes. A file can add 500 directories.
+const (
+	maxPageBytes = 256 << 10
+	entryBytes   = 100 // without its path
+)
+
 // entry is a file or a directory. Its path is relative to the repository.
 type entry struct {
 	Type string `json:"type"`
@@ -47,12 +53,12 @@ func (c call) sendTree(r *messages.Release) error {
 	if err != nil {
 		return err
 	}
-	entries := pageEntries(r, req, page)
-	if len(entries) == 0 && req.After == "" {
+	entries, last := pageEntries(r, req, page)
+	if len(entries) == 0 && req.After == "" && last == "" {
 		return c.noEntry(r)
 	}
-	if page.Next != "" {
-		next := url.Values{"cursor": {parse.EncodeCursor(r.Id, req.Prefix, req.Delimiter, page.Next)}}
+	if last != "" {
+		next := url.Values{"cursor": {parse.EncodeCursor(r.Id, req.Prefix, req.Delimiter, last)}}
 		if recursive {
 			next.Set("recursive", "true")
 		}
@@ -62,13 +68,19 @@ func (c call) sendTree(r *messages.Release) error {
 	return c.answer(entries)
 }
 
-// pageEntries returns the entries of a page. In a recursive listing, each directory precedes its first file.
-func pageEntries(r *messages.Release, req *messages.List, page *messages.ListReply) []entry {
-	entries, previous := []entry{}, req.After
+// pageEntries returns the entries of a page, and the path after which the next page begins, or "". In a recursive
+// listing, each directory precedes its first file.
+func pageEntries(r *messages.Release, req *messages.List, page *messages.ListReply) (_ []entry, last string) {
+	entries, previous, bytes := []entry{}, req.After, 0
 	for _, f := range page.Files {
+		if bytes >= maxPageBytes && len(page.Prefixes) == 0 {
+			return entries, previous
+		}
+		bytes += entryBytes + len(f.Path)
 		for i := len(req.Prefix); i < len(f.Path); i++ {
 			if f.Path[i] == '/' && !strings.HasPrefix(previous, f.Path[:i+1]) {
 				entries = append(entries, directoryEntry(r, f.Path[len(r.Directory):i]))
+				bytes += entryBytes + i
 			}
 		}
 		entries, previous = append(entries, fileEntry(f.Path[len(r.Directory):], f.Row)), f.Path
@@ -76,7 +88,7 @@ func pageEntries(r *messages.Release, req *messages.List, page *messages.ListRep
 	for _, prefix := range page.Prefixes {
 		entries = append(entries, directoryEntry(r, prefix[len(r.Directory):len(prefix)-1]))
 	}
-	return entries
+	return entries, page.Next
 }
 
 // origin returns the scheme and host by which the client reached the node. Clients need an absolute link.

@@ -163,7 +163,7 @@ func (r *request) applyPolicy(action, versionAction string, o *object) (granted 
 	}
 	attempt := &policy.Attempt{AccessKey: r.accessKey(), Action: "s3:" + action, Resource: policy.ARNPrefix + o.bucket}
 	if o.key != "" || action == deleteObject {
-		attempt.Resource += "/" + o.key
+		attempt.Resource += "/" + policyKey(o.bucket, o.key)
 	}
 	attempt.Fact = func(key string) (string, bool) {
 		value, found, unknown := r.fact(key, o)

@@ -8,6 +8,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
 )
 
 const (
@@ -45,6 +47,17 @@ func TestPolicy_ADenyHoldsOnEveryPath(t *testing.T) {
 	assert.Contains(t, s.store.rows, "default/pail/shut/a")
 	assert.NotContains(t, s.store.rows, "default/pail/open/a")
 	assert.Equal(t, []string{"writer /pail/shut/a"}, s.refused)
+}
+
+func TestPolicy_AStagedFileHasTheRulesOfItsDestination(t *testing.T) {
+	s := newSite(t)
+	s.setPolicy(says(deny, "*", "*", "/m/shut/*"), says(allow, "reader", "PutObject", "/m/config"))
+	for _, area := range []string{model.StagingAddress("/pail/m/", 1), model.StagingAddress("/pail/", 1) + "m/"} {
+		s.want(forbidden, "writer", "PUT "+area+"shut/a", "")
+		s.want(forbidden, "writer", "PUT /pail/copy", "", "X-Amz-Copy-Source: "+area+"shut/a")
+		s.want(forbidden, "reader", "PUT "+area+"weights", "")
+		s.want("", "reader", "PUT "+area+"config", "")
+	}
 }
 
 func TestPolicy_ADenyOfEverythingLeavesAnAdminThePolicy(t *testing.T) {

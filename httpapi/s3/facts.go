@@ -22,7 +22,7 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 	case policy.KeyUserAgent:
 		value = string(r.http.UserAgent())
 	case policy.KeyPrefix:
-		return r.param("prefix"), listing, nil
+		return policyKey(r.bucket, r.param("prefix")), listing, nil
 	case policy.KeyDelimiter:
 		return r.param("delimiter"), listing, nil
 	case policy.KeyMaxKeys:
@@ -37,7 +37,7 @@ func (r *request) fact(key string, o *object) (value string, found bool, err err
 		return r.field("x-amz-metadata-directive"), copies && r.field("x-amz-metadata-directive") != "", nil
 	case policy.KeyCopySource: // decoded, so that another spelling does not get around a condition
 		if source, bad := parseSource(r.field(fieldCopySource)); bad == nil && copies {
-			value = source.bucket + "/" + source.key
+			value = source.bucket + "/" + policyKey(source.bucket, source.key)
 		}
 	default:
 		return r.tagFact(key, o)

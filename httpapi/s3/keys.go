@@ -78,6 +78,15 @@ func keyOf(bucket, path string) string {
 	return path[1:]
 }
 
+// policyKey returns the key or prefix that a policy sees. A staged file has the access rules of its destination.
+func policyKey(bucket, key string) string {
+	path := prefixOf(bucket, key)
+	if destination := model.Destination(path); destination != path && isBucketName(bucket) {
+		return keyOf(bucket, destination)
+	}
+	return key
+}
+
 // parseSource reads x-amz-copy-source. Only a "?" that is not escaped ends the key.
 func parseSource(text string) (*object, error) {
 	bad := func(what string) error {

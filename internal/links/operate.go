@@ -199,9 +199,7 @@ func (s *Service) Configure(
 	if err != nil {
 		return nil, err
 	}
-	settings := proto.CloneOf(page.Link.Terms.Settings)
-	edit(settings)
-	settings.Revision++
+	settings := link.Edited(page.Link.Terms.Settings, edit)
 	if err := s.ownEnd(page.Link).merge(ctx, &messages.LinkTerms{Settings: settings}); err != nil {
 		return nil, err
 	}

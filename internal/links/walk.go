@@ -107,6 +107,11 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		if link.Equal(pair[0], pair[1]) {
 			continue
 		}
+		if i := slices.IndexFunc(pair[:], (*messages.LinkEntry).GetEvicted); i >= 0 &&
+			link.Compare(pair[0].Stamp, pair[1].Stamp) == 0 {
+			found[i] = append(found[i], &messages.LinkEntry{Path: path}) // renews its tombstone
+			continue
+		}
 		// A change on its way keeps its age. In a first walk the other cluster may lack older ones, too.
 		var onItsWay [2]*messages.LinkPending
 		if !walk.First {

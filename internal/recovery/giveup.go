@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"iter"
 	"math"
 	"path"
 	"slices"
@@ -205,12 +206,30 @@ func (k *fileSaver) moved(e *messages.Extent) bool {
 	return known && e.GetOffset() >= at
 }
 
+// pages returns the current files of a tenant, and then its staged files.
+func (k *fileSaver) pages(tenant string) iter.Seq[[]*messages.ListedFile] {
+	prefixes := []string{""}
+	for after, more := "", true; more; more = after != "" {
+		page := k.cat.Page(&messages.List{Of: messages.List_STAGINGS, Tenant: tenant, After: after})
+		prefixes, after = append(prefixes, page.Prefixes...), page.Next
+	}
+	return func(yield func([]*messages.ListedFile) bool) {
+		for _, prefix := range prefixes {
+			for after, more := "", true; more; more = after != "" {
+				page := k.cat.Page(&messages.List{Tenant: tenant, Prefix: prefix, After: after})
+				if !yield(page.Files) {
+					return
+				}
+				after = page.Next
+			}
+		}
+	}
+}
+
 // tenant keeps the files of one tenant. If there are none, it creates no tar.
 func (k *fileSaver) tenant(name string, from uint64) error {
 	var kept []*messages.ListedFile
-	for after, more := "", true; more; more = after != "" {
-		var files []*messages.ListedFile
-		files, _, after = k.cat.List(name, "", "", after, model.MaxListLimit)
+	for files := range k.pages(name) {
 		for _, f := range files {
 			if !k.unsure {
 				k.part.Paths = append(k.part.Paths, pathHash(name, f.Path))

@@ -223,8 +223,11 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 		Lock: f.Row.Lock.Request(),
 	}
 	count := &r.done.Created
-	again := r.gap.Store(f.Row, now, sure)
-	if model.IsReleaseRow(f.Path) {
+	again, err := r.unlessStagingEnded(ctx, f, r.gap.Store(f.Row, now, sure))
+	if err != nil {
+		return err
+	}
+	if model.InReleasesDir(f.Path) {
 		if place, _ := release.Parse(f.Path); place.Kind != release.KindFile {
 			r.noteRecord(f, now)
 			return nil
@@ -297,6 +300,23 @@ func (r *redoing) noteRecord(f *messages.LostFile, now *messages.FileRow) {
 		return
 	}
 	r.releases = append(r.releases, fmt.Sprintf("%s of tenant %s: %s", place.Directory, f.Tenant, note))
+}
+
+// unlessStagingEnded returns archive.Aside in place of a write to a staging area that the cluster does not have.
+func (r *redoing) unlessStagingEnded(
+	ctx context.Context, f *messages.LostFile, again archive.Again,
+) (archive.Again, error) {
+	area := model.StagingOf(f.Path)
+	if area == "" || again == archive.Leave {
+		return again, nil
+	}
+	page, err := r.cluster.List(ctx, &messages.List{
+		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_STAGINGS, Tenant: f.Tenant, Prefix: area,
+	})
+	if len(page.GetPrefixes()) == 0 {
+		return archive.Aside, err
+	}
+	return again, nil
 }
 
 // readable reports whether the cluster has the content of its file. Compaction may have moved the content in the lost

@@ -163,7 +163,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 			}
 			gone := &messages.LostFile{Tenant: tenant, Path: f.Path, Row: f.Row}
 			switch again := r.gap.Missing(f.Row); {
-			case model.IsReleaseRow(f.Path):
+			case model.InReleasesDir(f.Path):
 				if place, _ := release.Parse(f.Path); place.Kind == release.KindName && again != archive.Leave {
 					gone.Path = place.Directory
 					r.addNamed(gone, "perhaps the release "+place.Key+" was deleted; it is not deleted again")

@@ -129,14 +129,30 @@ func (s Service) Stage(ctx context.Context, dir string) (string, error) {
 	return res.GetDetails()["path"], err
 }
 
-// Discard removes a managed staging directory with its files. It succeeds if there is none.
+// Stagings returns the paths of the tenant's staging areas, in byte order.
+func (s Service) Stagings(ctx context.Context) (areas []string, _ error) {
+	for after, more := "", true; more; more = after != "" {
+		page, err := s.list(ctx, &messages.List{Of: messages.List_STAGINGS, After: after})
+		if err != nil {
+			return nil, err
+		}
+		areas, after = append(areas, page.Prefixes...), page.Next
+	}
+	return areas, nil
+}
+
+// discardSteps limits the commands for which Discard waits.
+const discardSteps = 10
+
+// Discard ends a staging area. It succeeds if there is none. Most files of a large area are removed after it returns.
 func (s Service) Discard(ctx context.Context, staging string) error {
-	for {
+	for range discardSteps {
 		res, err := s.change(ctx, messages.ChangeRelease_DISCARD, "", &messages.ChangeRelease{From: staging})
 		if err != nil || res.Id == 0 {
 			return err
 		}
 	}
+	return nil
 }
 
 // MoveDirectory renames a directory in one log entry, and returns the number of its files. With overwrite, `to` may

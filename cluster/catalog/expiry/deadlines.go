@@ -29,12 +29,15 @@ func parseDeadline(key, kind string) (at uint64, owner string, ok bool) {
 		return 0, "", false
 	}
 	at, ok = table.ParseHex(key[len(kind):DeadlineBytes], 16)
-	return at, key[DeadlineBytes:], ok && strings.HasPrefix(key[DeadlineBytes:], table.PrefixFile)
+	return at, key[DeadlineBytes:], ok && table.Known(key[DeadlineBytes:])
 }
 
 // planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
 func (c *State) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
-	if model.IsReleaseRow(path) || model.InStaging(path) && !model.InRecordsDir(path) {
+	if model.StagingOf(path) != "" { // it ends with its area
+		return lifecycle.Plan{}
+	}
+	if model.InReleasesDir(path) {
 		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
 	}
 	return rules.Plan(lifecycle.File{
@@ -57,10 +60,11 @@ func (c *State) Plan(tenant, path string, row *messages.FileRow) lifecycle.Plan 
 		strings.HasPrefix(path, model.PartsDir) && c.Exists(namespace.FileKey(tenant, namespace.RecordOf(path))):
 		p.RemoveAt = 0
 	case l == nil || row.Old():
-	case !link.Writable(l.Row): // the source decides
-		return lifecycle.Plan{}
 	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)): // it was not sent yet
 		p.RemoveAt, p.EvictRank = 0, 0
+	}
+	if l != nil && !row.Old() && !link.Writable(l.Row) { // the source decides all but eviction, which is local
+		return lifecycle.Plan{EvictRank: p.EvictRank}
 	}
 	return p
 }
@@ -80,17 +84,21 @@ func (c *State) scheduled(tenant, path string) bool {
 	if place, _ := release.Parse(path); place.Kind == release.KindFile {
 		return false
 	}
-	return c.Scans > 0 || c.Lifecycle[tenant] != nil || model.InRecordsDir(path) || model.InStaging(path)
+	return c.Scans > 0 || c.Lifecycle[tenant] != nil || model.InRecordsDir(path)
 }
 
-// Schedule replaces the deadlines of the file row at a key by those of its present plan.
+// Schedule replaces the deadlines of the row at a key by those of its present plan.
 func (c *State) Schedule(key string) {
-	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
-	if !c.scheduled(tenant, path) {
-		return
+	if name, isStaging := strings.CutPrefix(key, table.Stagings.Prefix); isStaging {
+		c.setDeadlines(key, c.StagingPlan(name))
+	} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); c.scheduled(tenant, path) {
+		c.setDeadlines(key, c.Plan(tenant, path, c.FileAt(key)))
 	}
+}
+
+func (c *State) setDeadlines(key string, p lifecycle.Plan) {
 	have, _ := c.Value(table.PrefixSchedule + key)
-	want := Deadlines(c.Plan(tenant, path, c.FileAt(key)))
+	want := Deadlines(p)
 	if have == want {
 		return
 	}
@@ -107,8 +115,8 @@ func (c *State) Schedule(key string) {
 	}
 }
 
-// ScheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload and staged
-// files for their record, and a delete marker for the versions that it hides.
+// ScheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload for their
+// record, and a delete marker for the versions that it hides.
 func (c *State) ScheduleWaiting(key string) {
 	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
 	if !c.scheduled(tenant, path) {
@@ -116,9 +124,6 @@ func (c *State) ScheduleWaiting(key string) {
 	}
 	if id, isRecord := strings.CutPrefix(path, model.UploadsDir); isRecord {
 		c.Reschedule(namespace.FileKey(tenant, model.PartsDir+id+"/"))
-	}
-	if staging, isRecord := strings.CutPrefix(path, model.StagingRecordsDir); isRecord {
-		c.Reschedule(namespace.FileKey(tenant, "/"+staging+"/"))
 	}
 	if prefix := namespace.OldPrefix(tenant, path); strings.HasPrefix(key, prefix) {
 		if oldest := c.lastBefore(prefix, key); oldest != "" {

@@ -36,7 +36,7 @@ func (c *State) Evict(e core.Entry, evict *messages.Evict) *messages.CommandResu
 			continue
 		}
 		if c.Plan(tenant, path, row).EvictRank != 0 && !c.keptByCopies(row) && c.relieves(e, row, needs) {
-			c.deleteByRule(e, tenant, path)
+			c.EvictFile(e, tenant, path, row)
 			c.totals().Evicted = c.totals().Evicted.Plus(1, row.SizeBytes)
 			res.Id++
 		}

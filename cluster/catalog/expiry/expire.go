@@ -82,6 +82,12 @@ func (c *State) expireRows(e core.Entry) {
 		if !c.Due(at) {
 			break
 		}
+		if name, isStaging := strings.CutPrefix(owner, table.Stagings.Prefix); isStaging {
+			if rows += c.expireStaging(e, name); c.Exhausted() {
+				break
+			}
+			continue
+		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		switch row := c.FileAt(owner); {
 		case !c.Due(c.Plan(tenant, path, row).RemoveAt):

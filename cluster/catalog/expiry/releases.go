@@ -1,9 +1,6 @@
 package expiry
 
 import (
-	"cmp"
-	"strings"
-
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/link"
@@ -12,32 +9,16 @@ import (
 	"tiercel/messages"
 )
 
-// releaseDeadline returns when Expire acts on a row of a release or of a staging directory, or 0.
+// releaseDeadline returns when Expire acts on a row of a release, or 0.
 func (c *State) releaseDeadline(tenant, path string, row *messages.FileRow) uint64 {
-	place, ok := release.Parse(path)
+	place, _ := release.Parse(path)
 	switch {
-	case !ok:
-		return c.stagingDeadline(tenant, path, row)
 	case place.Kind == release.KindCurrent && c.surplusRelease(tenant, place.Directory) != nil:
 		return 1
 	case place.Kind == release.KindID && c.FindRelease(tenant, place.Directory, place.Key).GetDeleted():
 		return releases.LeasedUntil(row)
 	}
 	return 0
-}
-
-// stagingDeadline returns when the record of a staging directory expires, or a file that has no such record.
-func (c *State) stagingDeadline(tenant, path string, row *messages.FileRow) uint64 {
-	if rest, isRecord := strings.CutPrefix(path, model.StagingRecordsDir); isRecord {
-		path = "/" + rest + "/"
-	} else if staging := release.StagingDir(path); staging == "" || c.CheckStaging(tenant, staging) == nil {
-		return 0
-	}
-	idle := cmp.Or(c.Lifecycle[tenant].For(path).AbortSeconds, c.ClusterRow.GetSettings().GetUploadExpirySeconds())
-	if idle == 0 {
-		return 0
-	}
-	return row.AgesFromMs + 1000*min(idle, model.MaxKeepSeconds)
 }
 
 // surplusRelease returns the next release of a directory that keep_releases deletes, or nil.

@@ -195,11 +195,11 @@ func (c *State) noteStamp(l *End, path string, stamp *messages.LinkStamp, delete
 func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 	row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path))
 	if row == nil {
-		stamp := c.FileAt(l.tombstoneKey(path)).GetLinkStamp()
-		if floor, _ := c.floorOver(l, path); link.Compare(floor, stamp) > 0 {
-			stamp = floor
+		state := c.deletedEntry(l, path)
+		if floor, _ := c.floorOver(l, path); link.Compare(floor, state.Stamp) > 0 {
+			return &messages.LinkEntry{Path: path, Stamp: floor}
 		}
-		return &messages.LinkEntry{Path: path, Stamp: stamp}
+		return state
 	}
 	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.AnyVolumeFaulty() && c.Unreadable(row)}
 	if row.LinkStamp.GetLink() == l.Row.Scope.Id {

@@ -60,7 +60,7 @@ func (c *State) linkNamed(ref *messages.LinkRef) *End {
 
 // LinkOver returns the link that replicates a path of users, or nil.
 func (c *State) LinkOver(tenant, path string) *End {
-	if len(c.Links) == 0 || model.InReleasesDir(path) || model.InStaging(path) {
+	if len(c.Links) == 0 || model.InReleasesDir(path) {
 		return nil
 	}
 	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
@@ -236,7 +236,7 @@ func (c *State) ExpireLinked(e core.Entry, key string) {
 		}
 		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
 		if row := c.FileAt(key); !c.Older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
-			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) {
+			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) || l.preventsRefetch(row) {
 			return
 		}
 	}

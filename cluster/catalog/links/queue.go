@@ -5,7 +5,6 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -80,7 +79,10 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 			continue // it travels with its record
 		}
 		state := c.foundState(e, l, f.Path)
-		if state.Row == nil && state.Stamp == nil || model.InStaging(f.Path) {
+		if state.Evicted {
+			c.noteEvicted(e, l, state.Path, state.Stamp)
+		}
+		if state.Row == nil && (state.Stamp == nil || state.Evicted || state.Lost) {
 			continue
 		}
 		if state.Stamp == nil {

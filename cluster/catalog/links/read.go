@@ -13,7 +13,6 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -172,15 +171,12 @@ func (c *State) readLinkedFiles(l *End, q *messages.LinkQuery, page *messages.Li
 func (c *State) nextLinkedFile(scope *messages.LinkScope, from string) string {
 	for _, prefix := range scope.Prefixes {
 		for from < pastDirectory(prefix) {
-			key, _ := c.Seek(namespace.FileKey(scope.Tenant, max(from, prefix)))
+			key, _ := c.Seek(namespace.FileKey(scope.Tenant, "") + max(from, prefix))
 			if !strings.HasPrefix(key, namespace.FileKey(scope.Tenant, prefix)) {
 				break
 			}
 			path := key[len(namespace.FileKey(scope.Tenant, "")):]
 			dir := link.Excluded(path)
-			if before, _, _ := strings.Cut(path, "/"+model.StagingSegment+"/"); dir == "" && model.InStaging(path) {
-				dir = before + "/" + model.StagingSegment + "/"
-			}
 			if dir == "" {
 				return path
 			}

@@ -148,7 +148,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 			verdict = c.receiveDeletedRelease(e, l, in)
 		case place.Kind == release.KindName:
 			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
-		case !model.InStaging(in.Path): // staged files are never linked
+		default:
 			verdict = c.applyOffered(e, l, in, moved[i])
 		}
 		res.Verdicts[i] = byte(verdict)

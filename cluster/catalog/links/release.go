@@ -185,7 +185,6 @@ func (c *State) noteDeletedRelease(e core.Entry, l *End, path string, replaced *
 // requestWalk asks for a comparison, as an operator would.
 func (c *State) requestWalk(l *End) {
 	settings := proto.CloneOf(l.Row.Terms.Settings)
-	settings.Revision++
 	settings.Compares++
 	l.Row.Terms = link.Merge(l.Row.Terms, &messages.LinkTerms{Settings: settings})
 	c.Touch(l)

@@ -18,7 +18,8 @@ import (
 // repaired.
 func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 	place, _ := release.Parse(in.Path)
-	if place.Kind != release.KindFile || in.Row == nil || release.IsMarker(in.Path) || model.InStaging(in.Path) ||
+	if place.Kind != release.KindFile || in.Row == nil || release.IsMarker(in.Path) ||
+		model.StagingOf(place.Directory+place.Relative) != "" ||
 		!c.Exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) {
 		return false
 	}

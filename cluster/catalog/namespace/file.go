@@ -54,7 +54,7 @@ func (c *State) putShared(e core.Entry, put *messages.PutFile, old *messages.Fil
 	file := put.File
 	source := c.Version(file.Tenant, put.Shares.Path, put.Shares.VersionId)
 	charge, saved := uint64(0), quota.Usage{}
-	if model.InStaging(file.Path) && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
+	if SpaceOf(file.Path) == stagedBegin && put.Shares.Path != file.Path && source.GetSharedCharge() != 0 {
 		charge, saved.Bytes = source.SharedCharge, quota.Charge(c.ClusterRow, file.Tier, file.SizeBytes)
 	}
 	if refused := c.CheckReplace(file, old, saved); refused != nil {

@@ -4,10 +4,27 @@ import (
 	"strings"
 
 	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-func FileKey(tenant, path string) string { return table.PrefixFile + tenant + "\x00" + path }
+// FileKey returns the key of the current file at a path, or the key prefix for a prefix of paths.
+func FileKey(tenant, path string) string {
+	return table.PrefixFile + tenant + "\x00" + SpaceOf(path) + path
+}
+
+// stagedBegin precedes the paths of staged files in their keys. They are therefore outside of the key range of every
+// directory, and no walk over a directory has to skip them.
+const stagedBegin = "@"
+
+// SpaceOf returns what precedes a path in the key of its current file.
+func SpaceOf(path string) string {
+	if model.StagingOf(path) != "" {
+		return stagedBegin
+	}
+	return ""
+}
+
 func tenantKey(tenant string) string     { return table.PrefixTenant + tenant }
 func nullKey(tenant, path string) string { return table.PrefixNull + tenant + "\x00" + path }
 
@@ -38,7 +55,7 @@ func SplitFileKey(rest string) (tenant, path string) {
 	if name, old := strings.CutPrefix(path, OldBegin); old {
 		path, _, _ = strings.Cut(name, OldEnd)
 	}
-	return tenant, path
+	return tenant, strings.TrimPrefix(path, stagedBegin)
 }
 
 func ManifestKey(id uint64, chunk uint32) string {

@@ -38,10 +38,11 @@ func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
 		delete(c.Lifecycle, tenant)
 	}
 	for _, paths := range []string{
-		prefix, OldBegin + prefix, model.UploadsDir, model.StagingRecordsDir, release.Below(prefix),
+		prefix, OldBegin + prefix, model.UploadsDir, release.Below(prefix),
 	} {
 		c.Reschedule(FileKey(tenant, paths))
 	}
+	c.Reschedule(table.Stagings.Prefix + StagingName(tenant, prefix))
 	return true
 }
 

@@ -24,7 +24,7 @@ func (c *State) List(
 	}
 	l := Lister{
 		c:         c,
-		root:      FileKey(tenant, ""),
+		root:      FileKey(tenant, SpaceOf(prefix)),
 		Prefix:    prefix,
 		Delimiter: delimiter,
 		room:      limit,
@@ -82,7 +82,7 @@ func (l *Lister) Group(path string) string {
 func (l *Lister) walk(from string) (again string, more bool) {
 	l.c.AscendFrom(l.root+from, func(key, value string) bool {
 		path, ok := strings.CutPrefix(key, l.root)
-		if !ok || !strings.HasPrefix(path, l.Prefix) || strings.HasPrefix(path, OldBegin) {
+		if !ok || !strings.HasPrefix(path, l.Prefix) || !strings.HasPrefix(path, "/") {
 			return false
 		}
 		if l.room == 0 {

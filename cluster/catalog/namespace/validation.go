@@ -12,7 +12,7 @@ import (
 )
 
 // CheckName refuses a tenant or path that is not canonical, because a stored file must remain possible to list, recover
-// and delete. It also guards the rows of releases: every command that changes a file by its path calls it.
+// and delete. It also guards releases and staging areas: every command that changes a file by its path calls it.
 func (c *State) CheckName(tenant, path string) *messages.CommandResult {
 	if core.CheckOwner(tenant) != nil {
 		return refusal.New("bad_tenant")
@@ -20,10 +20,10 @@ func (c *State) CheckName(tenant, path string) *messages.CommandResult {
 	if model.CheckStoredPath(path) != nil {
 		return refusal.New("bad_path")
 	}
-	if model.IsReleaseRow(path) {
+	if model.InReleasesDir(path) {
 		return refusal.New("release_row")
 	}
-	return nil
+	return c.CheckStagingOpen(tenant, path)
 }
 
 // CheckAttributes refuses a file with attributes that a row must not have.

@@ -79,6 +79,12 @@ var refusals = map[Reason]refusal{
 	model.ReasonNoRelease: {model.CodeNotFound,
 		"there is no release {release} for {path}; 'tiercel release ls DIR' lists the releases, 'tiercel release " +
 			"publish' makes one, and 'tiercel release activate' makes one the latest"},
+	model.ReasonStagingEnded: {model.CodeConflict,
+		"the staging area {directory} was published or discarded, or has expired; it accepts no changes"},
+	model.ReasonStagingSealed: {model.CodeConflict,
+		"the staging area {directory} is being published, and cannot change"},
+	"stagings_full": {model.CodeConflict,
+		"the tenant has {limit} staging areas; GET /releases/staging lists them, and DELETE discards one"},
 	model.ReasonNoStaging: {model.CodeNotFound,
 		"the staging directory {directory} was published or discarded, has expired, or was not made by " +
 			"POST /releases/staging; stage the files again"},

@@ -4,13 +4,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
-	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
@@ -20,41 +18,25 @@ import (
 // MaxReplacedFiles limits the content that a release replaces. It leaves room for other files next to a full release.
 const MaxReplacedFiles = 2 * model.MaxReleaseFiles
 
-// Content is the current files below a directory, without those of the staging directories in it. Paths are relative,
-// and in byte order.
+// Content is the current files below a directory. Paths are relative, and in byte order.
 type Content struct {
 	dir            string
 	Files, Markers []*messages.ListedFile
 }
 
-// ContentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers
-// or directories for staging.
+// ContentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers.
 func (c *State) ContentOf(tenant, dir string, most int) (Content, *messages.CommandResult) {
 	found, root := Content{dir: dir}, namespace.FileKey(tenant, dir)
-	skipped := 0
-	fits := func() bool { return max(len(found.Files), len(found.Markers), skipped) <= most }
-	for from := root; from != "" && fits(); {
-		next := ""
-		c.AscendFrom(from, func(key, value string) bool {
-			if !strings.HasPrefix(key, root) {
-				return false
-			}
-			path := key[len(root)-1:] // with a slash before it
-			if before, _, staged := strings.Cut(path, "/"+model.StagingSegment+"/"); staged {
-				next, _ = table.Successor(root[:len(root)-1] + before + "/" + model.StagingSegment + "/")
-				skipped++
-				return false
-			}
-			f := &messages.ListedFile{Path: path[1:], Row: &messages.FileRow{}}
-			if release.IsMarker(path) {
-				found.Markers = append(found.Markers, f)
-			} else {
-				found.Files = append(found.Files, f)
-			}
-			return c.Decode(key, value, f.Row) && fits()
-		})
-		from = next
-	}
+	fits := func() bool { return max(len(found.Files), len(found.Markers)) <= most }
+	c.Ascend(root, func(path, value string) bool {
+		f := &messages.ListedFile{Path: path, Row: &messages.FileRow{}}
+		if release.IsMarker("/" + path) {
+			found.Markers = append(found.Markers, f)
+		} else {
+			found.Files = append(found.Files, f)
+		}
+		return c.Decode(root+path, value, f.Row) && fits()
+	})
 	if !fits() {
 		return Content{dir: dir}, refusal.New(model.ReasonTooManyFiles, "directory", dir, "limit", strconv.Itoa(most))
 	}

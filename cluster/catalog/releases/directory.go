@@ -12,7 +12,7 @@ import (
 	"tiercel/messages"
 )
 
-// MoveDirectory moves all files below a directory as MoveFile would, or none. Staging directories within it stay.
+// MoveDirectory moves all files below a directory as MoveFile would, or none.
 func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages.CommandResult {
 	if release.CheckMove(m) != nil {
 		return refusal.BadField("directory")
@@ -32,6 +32,9 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		if len(moves[i].To) > model.MaxStoredPathBytes {
 			return refusal.New("long_path", "path", moves[i].From)
 		}
+		if refused := c.CheckStagingOpen(m.Tenant, moves[i].To); refused != nil {
+			return refused
+		}
 		targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
 		more = more.Plus(c.ChargeForMove(moves[i], f.Row, targets[i]))
 	}
@@ -41,13 +44,16 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	for i, f := range files {
 		c.Relocate(e, moves[i], f.Row, targets[i])
 	}
-	c.removeStaged(e, m.Tenant, Content{dir: m.From})
+	c.EndStaging(e, m.Tenant, m.From)
 	return &messages.CommandResult{Version: e.Index, Id: uint64(len(source.Files))}
 }
 
 func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.ListedFile) *messages.CommandResult {
 	if c.Has(namespace.FileKey(m.Tenant, release.Below(m.From))) {
 		return refusal.New(model.ReasonHasReleases, "directory", m.From)
+	}
+	if refused := c.CheckStaging(m.Tenant, m.From); refused != nil {
+		return refused
 	}
 	if len(files) == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", m.From)
@@ -57,5 +63,5 @@ func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.
 			return refusal.New("directory_exists", "directory", m.To)
 		}
 	}
-	return c.CheckStaging(m.Tenant, m.From)
+	return nil
 }

@@ -143,6 +143,9 @@ func (c *State) checkPublished(tenant string, r *messages.Release, source Conten
 		if len(f.Path) > room {
 			return refusal.New("long_path", "path", source.dir+f.Path)
 		}
+		if model.StagingOf(r.Directory+f.Path) != "" {
+			return refusal.New("bad_path")
+		}
 		if want := tiers.For(r.Directory + f.Path); f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0 {
 			return refusal.New(model.ReasonStagedTier, "path", source.dir+f.Path, "tier",
 				refusal.Decimal(uint64(f.Row.Tier)),
@@ -163,9 +166,6 @@ func (c *State) rowsToPublish(m *messages.ChangeRelease, r *messages.Release, so
 	}
 	for _, f := range slices.Concat(source.Files, source.Markers) {
 		rows += c.RowsToRemove(m.Tenant, source.dir+f.Path, f.Row)
-	}
-	if release.StagingDir(m.From) == m.From {
-		rows--
 	}
 	return rows
 }

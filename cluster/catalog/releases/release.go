@@ -89,7 +89,7 @@ func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
 	c.SetCurrent(e, tenant, r.Directory, c.CurrentName(tenant, r.Directory))
 }
 
-// setRecord stores an empty file that belongs to a release or a staging directory. It keeps the leases of the present
+// setRecord stores an empty file that belongs to a release. It keeps the leases of the present
 // row. Its metadata is not charged.
 func (c *State) setRecord(e core.Entry, tenant, path string, row *messages.FileRow) {
 	key := namespace.FileKey(tenant, path)

@@ -2,55 +2,103 @@ package releases
 
 import (
 	"slices"
-	"strings"
+	"strconv"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
-	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
-	"tiercel/cluster/release"
-	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
-// A managed staging directory has a record, as a multipart upload does. While the record exists, no rule removes a file
-// of the directory. Without the record the directory cannot be published, and its files expire.
+// A staging area is open, sealed or ended (docs/design.md "Staging areas"). Its files are read like those of any
+// directory, by its address. SealStaging, ReopenStaging and EndStaging do nothing for any other directory.
 
-// beginStaging creates a managed staging directory whose files get the tier of dir.
+// beginStaging creates a staging area for dir.
 func (c *State) beginStaging(e core.Entry, tenant, dir string) *messages.CommandResult {
+	areas := len(c.KeysBelow(table.Stagings.Prefix + namespace.StagingName(tenant, "")))
+	if areas >= model.MaxStagings {
+		return refusal.New("stagings_full", "limit", strconv.Itoa(model.MaxStagings))
+	}
 	if refused := c.CheckQuota(tenant, quota.Usage{Files: 1}); refused != nil {
 		return refused
 	}
-	name := model.StagingSegment + "/" + table.Hex(e.UniqueID(), 16) + "/"
-	parent, tiers := dir[:1+strings.LastIndexByte(dir[:len(dir)-1], '/')], tier.NewTable(c.ClusterRow.Tiers)
-	if parent == "/" || tiers.For(parent+name) != tiers.For(dir) {
-		parent = dir
-	}
-	c.setRecord(e, tenant, release.StagingRecord(parent+name), &messages.FileRow{ModifiedUnixMs: e.Cmd.ProposedUnixMs})
-	return &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": parent + name}}
+	area := model.StagingAddress(dir, e.UniqueID())
+	c.setStaging(tenant, area, messages.StagingRow_OPEN)
+	return &messages.CommandResult{Version: e.Index, Details: map[string]string{"path": area}}
 }
 
-// discardStaging ends a managed staging directory, and removes a bounded number of its files.
-func (c *State) discardStaging(e core.Entry, tenant, staging string) *messages.CommandResult {
-	res, after := &messages.CommandResult{Version: e.Index}, ""
-	for range model.MaxReleaseFiles / model.MaxListLimit {
-		var files []*messages.ListedFile
-		files, _, after = c.List(tenant, staging, "", "", model.MaxListLimit)
-		for _, f := range files {
+func (c *State) setStaging(tenant, area string, state messages.StagingRow_State) {
+	row := &messages.StagingRow{State: state, ActiveMs: c.Clock.RunningMs}
+	table.Stagings.Put(c, namespace.StagingName(tenant, area), row)
+}
+
+// CheckStaging refuses to publish or rename a directory in a staging area that is not open.
+func (c *State) CheckStaging(tenant, dir string) *messages.CommandResult {
+	if area := model.StagingOf(dir); area != "" && c.Staging(tenant, area) == nil {
+		return refusal.New(model.ReasonNoStaging, "directory", area)
+	}
+	return c.CheckStagingOpen(tenant, dir)
+}
+
+// SealStaging rejects all changes of an area's files, and suspends its expiry. The caller must end or reopen it.
+func (c *State) SealStaging(tenant, area string) {
+	if c.Staging(tenant, area) != nil {
+		c.setStaging(tenant, area, messages.StagingRow_SEALED)
+	}
+}
+
+// ReopenStaging undoes SealStaging.
+func (c *State) ReopenStaging(tenant, area string) {
+	if c.Staging(tenant, area) != nil {
+		c.setStaging(tenant, area, messages.StagingRow_OPEN)
+	}
+}
+
+// EndStaging ends an area, removes as many of its files as the budget allows, and returns their number. Expire calls it
+// again while files are left.
+func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
+	name, files := namespace.StagingName(tenant, area), namespace.FileKey(tenant, area)
+	if table.Stagings.Get(c, name) == nil {
+		return 0
+	}
+	for after := ""; removed < core.ExpiryRowsPerEntry && (removed == 0 || !c.Exhausted()); {
+		var page []*messages.ListedFile
+		page, _, after = c.List(tenant, area, "", after, filesPerStep)
+		for _, f := range page {
 			c.RemoveFile(e, tenant, f.Path, f.Row)
 		}
+		if removed += len(page); after == "" {
+			break
+		}
 	}
-	if after != "" {
+	if c.Has(files) {
+		c.setStaging(tenant, area, messages.StagingRow_ENDED)
+	} else {
+		table.Stagings.Delete(c, name)
+	}
+	return removed
+}
+
+// filesPerStep is the number of files that EndStaging removes between two checks of the budget.
+const filesPerStep = 20
+
+// discardStaging ends an area, unless it is being published.
+func (c *State) discardStaging(e core.Entry, tenant, area string) *messages.CommandResult {
+	if c.Staging(tenant, area).GetState() == messages.StagingRow_SEALED {
+		return c.CheckStagingOpen(tenant, area)
+	}
+	res := &messages.CommandResult{Version: e.Index}
+	c.EndStaging(e, tenant, area)
+	if c.Has(namespace.FileKey(tenant, area)) {
 		res.Id = 1
 	}
-	c.dropRecord(tenant, release.StagingRecord(staging))
 	return res
 }
 
-// checkStaged refuses a directory that is empty, or in a managed staging directory that has ended.
+// checkStaged refuses a directory that is empty, or in a staging area that is not open.
 func (c *State) checkStaged(tenant string, source Content) *messages.CommandResult {
 	if refused := c.CheckStaging(tenant, source.dir); refused != nil || len(source.Files) > 0 {
 		return refused
@@ -58,40 +106,10 @@ func (c *State) checkStaged(tenant string, source Content) *messages.CommandResu
 	return refusal.New(model.ReasonEmptyDirectory, "directory", source.dir)
 }
 
-// CheckStaging refuses a directory in a managed staging directory that has ended, because files may be missing.
-func (c *State) CheckStaging(tenant, dir string) *messages.CommandResult {
-	if staging := release.StagingDir(dir); staging != "" &&
-		!c.Exists(namespace.FileKey(tenant, release.StagingRecord(staging))) {
-		return refusal.New(model.ReasonNoStaging, "directory", staging)
-	}
-	return nil
-}
-
-// removeStaged removes files that were published or renamed, and ends their directory if it is a managed one.
+// removeStaged removes files that were published, and ends their staging area.
 func (c *State) removeStaged(e core.Entry, tenant string, source Content) {
 	for _, f := range slices.Concat(source.Files, source.Markers) {
 		c.RemoveFile(e, tenant, source.dir+f.Path, f.Row)
 	}
-	if release.StagingDir(source.dir) == source.dir {
-		c.dropRecord(tenant, release.StagingRecord(source.dir))
-	}
-}
-
-// RenewStaging restarts the idle time of the managed staging directory in which a file row was just stored, or
-// which is the target of an upload whose record was. Each part stores the record again.
-func (c *State) RenewStaging(key string) {
-	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
-	if strings.HasPrefix(path, model.UploadsDir) {
-		path = lifecycle.TargetOf(c.FileAt(key))
-	}
-	staging := release.StagingDir(path)
-	if staging == "" {
-		return
-	}
-	recordKey := namespace.FileKey(tenant, release.StagingRecord(staging))
-	record, stored := c.FileAt(recordKey), c.FileAt(key).GetAgesFromMs()
-	if record != nil && record.AgesFromMs < stored {
-		record.AgesFromMs = stored
-		c.SetRow(recordKey, record)
-	}
+	c.EndStaging(e, tenant, source.dir)
 }

@@ -12,6 +12,7 @@ import (
 // budget follow these declarations.
 var (
 	Files           = declare[messages.FileRow](PrefixFile, large)
+	Stagings        = declare[messages.StagingRow]("S/", large)
 	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
 	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
 	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, small)

@@ -104,7 +104,6 @@ func (h *history) walk() {
 			return
 		}
 		listed, next := h.selectRow(row)
-		listed = listed && !(m.Of == messages.List_MOMENT && model.InStaging(name)) // staged files have no history
 		if listed && room == 0 {
 			break
 		}
@@ -143,7 +142,8 @@ func (h *history) selectRow(row *messages.FileRow) (listed bool, below uint64) {
 
 // next returns the row after a position, or nil at the end.
 func (h *history) next(after string, below uint64) (name string, row *messages.FileRow) {
-	if below > noMoreVersions && strings.HasPrefix(after, cmp.Or(h.m.Prefix, "/")) {
+	if below > noMoreVersions && strings.HasPrefix(after, cmp.Or(h.m.Prefix, "/")) &&
+		namespace.SpaceOf(after) == namespace.SpaceOf(h.m.Prefix) {
 		if row := h.c.VersionBefore(h.m.Tenant, h.pathOf(after), below); row != nil {
 			return after, row
 		}
@@ -190,13 +190,13 @@ func (h *history) firstName(from string) string {
 // firstPath returns the lowest path that is at least from and has a row that the listing looks at, or "".
 func (h *history) firstPath(from string) string {
 	under := func(space string) (path string) {
-		if key, _ := h.c.Seek(namespace.FileKey(h.m.Tenant, space+from)); strings.HasPrefix(key,
-			namespace.FileKey(h.m.Tenant, space+"/")) {
+		root := namespace.FileKey(h.m.Tenant, space)
+		if key, _ := h.c.Seek(root + from); strings.HasPrefix(key, root+"/") {
 			_, path = namespace.SplitFileKey(key[len(table.PrefixFile):])
 		}
 		return path
 	}
-	current := under("")
+	current := under(namespace.SpaceOf(h.m.Prefix))
 	if h.m.Of == messages.List_FILES {
 		return current
 	}

@@ -38,7 +38,7 @@ func (c *State) SetVersioning(e core.Entry, set *messages.SetVersioning) *messag
 	case model.CheckTenant(tenant) != nil:
 		return refusal.New("bad_tenant")
 	case !strings.HasSuffix(prefix, "/") || model.CheckPrefix(prefix) != nil ||
-		strings.HasPrefix(prefix, model.RecordsDir) || model.InStaging(prefix) && set.State != 0:
+		strings.HasPrefix(prefix, model.RecordsDir) || model.StagingOf(prefix) != "":
 		return refusal.New("bad_prefix")
 	case set.State < 0 || set.State > messages.VersioningState_VERSIONING_SUSPENDED:
 		return refusal.BadField("state")

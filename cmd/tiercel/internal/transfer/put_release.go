@@ -128,7 +128,7 @@ func (r *publisher) checkFirstRelease(ctx context.Context, items []local) error 
 		if err != nil {
 			return err
 		}
-		if !paths[e.File.Path] && !strings.Contains(e.File.Path, "/"+model.StagingSegment+"/") {
+		if !paths[e.File.Path] {
 			return model.Errorf(model.CodeConflict, "publish "+r.dir,
 				"the release would replace the whole directory and delete other files, such as %s; check the target, "+
 					"or first keep its files with 'tiercel release publish %s NAME'", shown(e.File.Path), shown(r.dir))

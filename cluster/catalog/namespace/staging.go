@@ -1,0 +1,67 @@
+package namespace
+
+import (
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// StagingName returns the name of a staging area in table.Stagings. For a directory, it returns the prefix of the names
+// of all areas in and below it.
+func StagingName(tenant, area string) string { return tenant + "\x00" + area }
+
+// Staging returns the row of the staging area with exactly this address, or nil if it has ended or never existed.
+func (c *State) Staging(tenant, area string) *messages.StagingRow {
+	if row := table.Stagings.Get(c, StagingName(tenant, area)); row.GetState() != messages.StagingRow_ENDED {
+		return row
+	}
+	return nil
+}
+
+// CheckStagingOpen refuses a path in a staging area that accepts no changes.
+func (c *State) CheckStagingOpen(tenant, path string) *messages.CommandResult {
+	area := model.StagingOf(path)
+	if area == "" {
+		return nil
+	}
+	switch c.Staging(tenant, area).GetState() {
+	case messages.StagingRow_OPEN:
+		return nil
+	case messages.StagingRow_SEALED:
+		return refusal.New(model.ReasonStagingSealed, "directory", area)
+	}
+	return refusal.New(model.ReasonStagingEnded, "directory", area)
+}
+
+// RenewStaging restarts the idle time of the staging area of a path, if it has one, at a time of the expiry clock.
+func (c *State) RenewStaging(tenant, path string, atMs uint64) {
+	area := model.StagingOf(path)
+	if area == "" {
+		return
+	}
+	if row := c.Staging(tenant, area); row != nil && row.ActiveMs < atMs {
+		row.ActiveMs = atMs
+		table.Stagings.Put(c, StagingName(tenant, area), row)
+	}
+}
+
+// Stagings returns one page of the addresses of the staging areas that begin with a prefix and have not ended. after
+// and next are as in List.
+func (c *State) Stagings(tenant, prefix, after string) (areas []string, next string) {
+	root := StagingName(tenant, "")
+	table.Stagings.Scan(c, root+prefix, root+after+"\x00", func(name string, row *messages.StagingRow) bool {
+		if len(areas) == stagingsPerPage {
+			next = areas[len(areas)-1]
+			return false
+		}
+		if row.State != messages.StagingRow_ENDED {
+			areas = append(areas, name[len(root):])
+		}
+		return true
+	})
+	return areas, next
+}
+
+// stagingsPerPage keeps a page of the longest addresses within one message.
+const stagingsPerPage = 500
