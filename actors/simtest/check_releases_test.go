@@ -8,7 +8,6 @@ import (
 	"time"
 
 	rules "tiercel/cluster/catalog"
-	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -151,10 +150,12 @@ func (w *releaseSeed) usageProblem(c *rules.Catalog) string {
 
 // storedRows returns the tenant's current file rows, including the hidden ones.
 func storedRows(c *rules.Catalog) (all []*messages.ListedFile) {
-	for after := ""; ; {
-		files, _, next := c.List(clientTenant, "/", "", after, model.MaxListLimit)
-		if all, after = append(all, files...), next; next == "" {
-			return all
+	areas := c.Page(&messages.List{Tenant: clientTenant, Of: messages.List_STAGINGS}).Prefixes
+	for _, prefix := range append(areas, "/") {
+		for after, more := "", true; more; more = after != "" {
+			page := c.Page(&messages.List{Tenant: clientTenant, Prefix: prefix, After: after})
+			all, after = append(all, page.Files...), page.Next
 		}
 	}
+	return all
 }
