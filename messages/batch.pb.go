@@ -32,6 +32,7 @@ type BatchRecord struct {
 	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"` // 1, 2 or 3; 0: as the request or the path says
 	ContentType   string                 `protobuf:"bytes,4,opt,name=content_type,json=contentType,proto3" json:"content_type,omitempty"`
 	Meta          map[string]string      `protobuf:"bytes,5,rep,name=meta,proto3" json:"meta,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // as X-Meta-* headers, without that prefix
+	Sha256        []byte                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`                                                                       // of data; it is verified, and stored with the file
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,17 +102,25 @@ func (x *BatchRecord) GetMeta() map[string]string {
 	return nil
 }
 
+func (x *BatchRecord) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
 var File_messages_batch_proto protoreflect.FileDescriptor
 
 const file_messages_batch_proto_rawDesc = "" +
 	"\n" +
-	"\x14messages/batch.proto\x12\x10tiercel.batch.v1\"\xe2\x01\n" +
+	"\x14messages/batch.proto\x12\x10tiercel.batch.v1\"\xfa\x01\n" +
 	"\vBatchRecord\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
 	"\x04tier\x18\x03 \x01(\rR\x04tier\x12!\n" +
 	"\fcontent_type\x18\x04 \x01(\tR\vcontentType\x12;\n" +
-	"\x04meta\x18\x05 \x03(\v2'.tiercel.batch.v1.BatchRecord.MetaEntryR\x04meta\x1a7\n" +
+	"\x04meta\x18\x05 \x03(\v2'.tiercel.batch.v1.BatchRecord.MetaEntryR\x04meta\x12\x16\n" +
+	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x12Z\x10tiercel/messagesb\x06proto3"

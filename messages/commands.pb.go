@@ -33,6 +33,7 @@ const (
 	ChangeVersion_SET_META           ChangeVersion_Action = 3 // sets one hidden entry of its metadata; an empty value removes the entry
 	ChangeVersion_ROLL_BACK          ChangeVersion_Action = 4 // all of `steps` or none, at one moment. path and version_id are not used
 	ChangeVersion_SET_LOCK           ChangeVersion_Action = 5 // sets its legal hold if `lock` has one, and its retention with set_retention
+	ChangeVersion_SET_ACL            ChangeVersion_Action = 6 // sets `public`
 )
 
 // Enum value maps for ChangeVersion_Action.
@@ -44,6 +45,7 @@ var (
 		3: "SET_META",
 		4: "ROLL_BACK",
 		5: "SET_LOCK",
+		6: "SET_ACL",
 	}
 	ChangeVersion_Action_value = map[string]int32{
 		"ACTION_UNSPECIFIED": 0,
@@ -52,6 +54,7 @@ var (
 		"SET_META":           3,
 		"ROLL_BACK":          4,
 		"SET_LOCK":           5,
+		"SET_ACL":            6,
 	}
 )
 
@@ -1213,7 +1216,7 @@ func (x *OpenSession) GetIncarnation() uint64 {
 type Conditions struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	MustNotExist bool                   `protobuf:"varint,1,opt,name=must_not_exist,json=mustNotExist,proto3" json:"must_not_exist,omitempty"` // If-None-Match: *
-	Versions     []uint64               `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`                        // If-Match: one of these
+	Versions     []uint64               `protobuf:"varint,2,rep,packed,name=versions,proto3" json:"versions,omitempty"`                        // If-Match: its version or its version id is one of these
 	MustExist    bool                   `protobuf:"varint,3,opt,name=must_exist,json=mustExist,proto3" json:"must_exist,omitempty"`            // If-Match: *
 	// Of a copy: the file of the same tenant whose content this is, which must still be at this version.
 	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
@@ -1327,8 +1330,13 @@ type FileAttributes struct {
 	Conditions     *Conditions            `protobuf:"bytes,9,opt,name=conditions,proto3" json:"conditions,omitempty"`
 	ModifiedUnixMs int64                  `protobuf:"varint,10,opt,name=modified_unix_ms,json=modifiedUnixMs,proto3" json:"modified_unix_ms,omitempty"` // 0: the proposal's time
 	// The write is a change of a linked cluster, and applies only if it is newer.
-	LinkStamp     *LinkStamp  `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
-	Lock          *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"` // without a retention, the version gets the default of its directory
+	LinkStamp *LinkStamp  `protobuf:"bytes,11,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
+	Lock      *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"` // without a retention, the version gets the default of its directory
+	Digests   *Digests    `protobuf:"bytes,61,opt,name=digests,proto3" json:"digests,omitempty"`
+	Public    bool        `protobuf:"varint,62,opt,name=public,proto3" json:"public,omitempty"`
+	ReplayOf  uint64      `protobuf:"fixed64,63,opt,name=replay_of,json=replayOf,proto3" json:"replay_of,omitempty"` // as in FileRow
+	// With an idempotency key: XXH64 of the content. It detects a key that its owner has reused for other content.
+	Fingerprint   uint64 `protobuf:"fixed64,64,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1447,6 +1455,34 @@ func (x *FileAttributes) GetLock() *ObjectLock {
 	return nil
 }
 
+func (x *FileAttributes) GetDigests() *Digests {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *FileAttributes) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
+}
+
+func (x *FileAttributes) GetReplayOf() uint64 {
+	if x != nil {
+		return x.ReplayOf
+	}
+	return 0
+}
+
+func (x *FileAttributes) GetFingerprint() uint64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
 type PutFile struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	File    *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -1454,8 +1490,9 @@ type PutFile struct {
 	// Instead of extents: the file shares the records of this version, which must have its tenant, tier and content.
 	Shares *SharedContent `protobuf:"bytes,3,opt,name=shares,proto3" json:"shares,omitempty"`
 	// Set for a record that the scan after a recovery has found: the path in its header. No quota applies. Nothing is
-	// stored if the file at that path has the same content.
+	// stored if the file at that path consists of this record, or of the one that it is a copy of.
 	FoundFor      *string `protobuf:"bytes,120,opt,name=found_for,json=foundFor,proto3,oneof" json:"found_for,omitempty"`
+	FoundCopyOf   uint64  `protobuf:"fixed64,60,opt,name=found_copy_of,json=foundCopyOf,proto3" json:"found_copy_of,omitempty"` // Extent.RecordID of the record that compaction has copied; 0: it is no copy
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1516,6 +1553,13 @@ func (x *PutFile) GetFoundFor() string {
 		return *x.FoundFor
 	}
 	return ""
+}
+
+func (x *PutFile) GetFoundCopyOf() uint64 {
+	if x != nil {
+		return x.FoundCopyOf
+	}
+	return 0
 }
 
 type SharedContent struct {
@@ -1973,6 +2017,7 @@ type ChangeVersion struct {
 	SetRetention bool                   `protobuf:"varint,9,opt,name=set_retention,json=setRetention,proto3" json:"set_retention,omitempty"`
 	// With DELETE and SET_LOCK. The interface has checked that the caller may bypass a governance retention.
 	BypassGovernance bool `protobuf:"varint,10,opt,name=bypass_governance,json=bypassGovernance,proto3" json:"bypass_governance,omitempty"`
+	Public           bool `protobuf:"varint,11,opt,name=public,proto3" json:"public,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -2073,6 +2118,13 @@ func (x *ChangeVersion) GetSetRetention() bool {
 func (x *ChangeVersion) GetBypassGovernance() bool {
 	if x != nil {
 		return x.BypassGovernance
+	}
+	return false
+}
+
+func (x *ChangeVersion) GetPublic() bool {
+	if x != nil {
+		return x.Public
 	}
 	return false
 }
@@ -4972,7 +5024,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0esource_version\x18\x05 \x01(\x04R\rsourceVersion\x12!\n" +
 	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12!\n" +
 	"\fmark_missing\x18\a \x01(\bR\vmarkMissing\x12\x17\n" +
-	"\aby_rule\x18\b \x01(\bR\x06byRule\"\x80\x04\n" +
+	"\aby_rule\x18\b \x01(\bR\x06byRule\"\x86\x05\n" +
 	"\x0eFileAttributes\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4991,15 +5043,20 @@ const file_messages_commands_proto_rawDesc = "" +
 	" \x01(\x03R\x0emodifiedUnixMs\x124\n" +
 	"\n" +
 	"link_stamp\x18\v \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12*\n" +
-	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x1a7\n" +
+	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12-\n" +
+	"\adigests\x18= \x01(\v2\x13.tiercel.v1.DigestsR\adigests\x12\x16\n" +
+	"\x06public\x18> \x01(\bR\x06public\x12\x1b\n" +
+	"\treplay_of\x18? \x01(\x06R\breplayOf\x12 \n" +
+	"\vfingerprint\x18@ \x01(\x06R\vfingerprint\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xca\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\x01\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
 	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x121\n" +
 	"\x06shares\x18\x03 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x12 \n" +
-	"\tfound_for\x18x \x01(\tH\x00R\bfoundFor\x88\x01\x01B\f\n" +
+	"\tfound_for\x18x \x01(\tH\x00R\bfoundFor\x88\x01\x01\x12\"\n" +
+	"\rfound_copy_of\x18< \x01(\x06R\vfoundCopyOfB\f\n" +
 	"\n" +
 	"_found_for\"B\n" +
 	"\rSharedContent\x12\x12\n" +
@@ -5035,7 +5092,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05state\x18\x03 \x01(\x0e2\x1b.tiercel.v1.VersioningStateR\x05state\x12\x19\n" +
 	"\bset_keep\x18\x04 \x01(\bR\asetKeep\x12!\n" +
 	"\fkeep_seconds\x18\x05 \x01(\x04R\vkeepSeconds\x12(\n" +
-	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xa5\x04\n" +
+	"\x04lock\x18\x06 \x01(\v2\x14.tiercel.v1.LockRuleR\x04lock\"\xca\x04\n" +
 	"\rChangeVersion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -5049,11 +5106,12 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04lock\x18\b \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12#\n" +
 	"\rset_retention\x18\t \x01(\bR\fsetRetention\x12+\n" +
 	"\x11bypass_governance\x18\n" +
-	" \x01(\bR\x10bypassGovernance\x1a9\n" +
+	" \x01(\bR\x10bypassGovernance\x12\x16\n" +
+	"\x06public\x18\v \x01(\bR\x06public\x1a9\n" +
 	"\x04Step\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
 	"\n" +
-	"version_id\x18\x02 \x01(\x04R\tversionId\"d\n" +
+	"version_id\x18\x02 \x01(\x04R\tversionId\"q\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -5061,7 +5119,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aRESTORE\x10\x02\x12\f\n" +
 	"\bSET_META\x10\x03\x12\r\n" +
 	"\tROLL_BACK\x10\x04\x12\f\n" +
-	"\bSET_LOCK\x10\x05\"\b\n" +
+	"\bSET_LOCK\x10\x05\x12\v\n" +
+	"\aSET_ACL\x10\x06\"\b\n" +
 	"\x06Expire\"}\n" +
 	"\x05Evict\x12,\n" +
 	"\x05needs\x18\x01 \x03(\v2\x16.tiercel.v1.Evict.NeedR\x05needs\x12\x14\n" +
@@ -5385,17 +5444,18 @@ var file_messages_commands_proto_goTypes = []any{
 	(*Settings)(nil),           // 65: tiercel.v1.Settings
 	(*LinkStamp)(nil),          // 66: tiercel.v1.LinkStamp
 	(*ObjectLock)(nil),         // 67: tiercel.v1.ObjectLock
-	(*Extent)(nil),             // 68: tiercel.v1.Extent
-	(VersioningState)(0),       // 69: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 70: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 71: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 72: tiercel.v1.Election
-	(WorkerState)(0),           // 73: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 74: tiercel.v1.StormBrake
-	(JobKind)(0),               // 75: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 76: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 77: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 78: tiercel.v1.LicenseRow
+	(*Digests)(nil),            // 68: tiercel.v1.Digests
+	(*Extent)(nil),             // 69: tiercel.v1.Extent
+	(VersioningState)(0),       // 70: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 71: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 72: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 73: tiercel.v1.Election
+	(WorkerState)(0),           // 74: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 75: tiercel.v1.StormBrake
+	(JobKind)(0),               // 76: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 77: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 78: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 79: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5458,42 +5518,43 @@ var file_messages_commands_proto_depIdxs = []int32{
 	4,  // 57: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
 	66, // 58: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
 	67, // 59: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	5,  // 60: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	68, // 61: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 62: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 63: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 64: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 65: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 66: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	69, // 67: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	70, // 68: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 69: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	57, // 70: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	67, // 71: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	58, // 72: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	68, // 73: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 74: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	71, // 75: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	72, // 76: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	73, // 77: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	73, // 78: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	74, // 79: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 80: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 81: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	68, // 82: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	68, // 83: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	75, // 84: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	76, // 85: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	77, // 86: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	65, // 87: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	64, // 88: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	78, // 89: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 90: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	91, // [91:91] is the sub-list for method output_type
-	91, // [91:91] is the sub-list for method input_type
-	91, // [91:91] is the sub-list for extension type_name
-	91, // [91:91] is the sub-list for extension extendee
-	0,  // [0:91] is the sub-list for field type_name
+	68, // 60: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	5,  // 61: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	69, // 62: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 63: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 64: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 65: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 66: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 67: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	70, // 68: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	71, // 69: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 70: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	57, // 71: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	67, // 72: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	58, // 73: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	69, // 74: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	21, // 75: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	72, // 76: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	73, // 77: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	74, // 78: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	74, // 79: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	75, // 80: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	33, // 81: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	33, // 82: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	69, // 83: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	69, // 84: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	76, // 85: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	77, // 86: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	78, // 87: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	65, // 88: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	64, // 89: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	79, // 90: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	33, // 91: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	92, // [92:92] is the sub-list for method output_type
+	92, // [92:92] is the sub-list for method input_type
+	92, // [92:92] is the sub-list for extension type_name
+	92, // [92:92] is the sub-list for extension extendee
+	0,  // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }

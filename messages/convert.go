@@ -16,12 +16,26 @@ var deterministic = proto.MarshalOptions{Deterministic: true}
 func (x *FileRow) SetAttributes(f *FileAttributes) {
 	x.SizeBytes, x.Crc32C, x.Tier, x.TierAsked = f.SizeBytes, f.Crc32C, f.Tier, f.TierAsked
 	x.ContentType, x.Meta, x.LinkStamp = f.ContentType, f.Meta, f.LinkStamp
+	x.Digests, x.Public, x.ReplayOf = f.Digests, f.Public, f.ReplayOf
+}
+
+// CopyFrom makes f a shallow copy of the known fields of from, which may be nil, and returns f.
+func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
+	*f = FileAttributes{
+		Tenant: from.GetTenant(), Path: from.GetPath(), Tier: from.GetTier(), TierAsked: from.GetTierAsked(),
+		ContentType: from.GetContentType(), Meta: from.GetMeta(),
+		SizeBytes: from.GetSizeBytes(), Crc32C: from.GetCrc32C(), Conditions: from.GetConditions(),
+		ModifiedUnixMs: from.GetModifiedUnixMs(), LinkStamp: from.GetLinkStamp(), Lock: from.GetLock(),
+		Digests: from.GetDigests(), Public: from.GetPublic(), ReplayOf: from.GetReplayOf(),
+		Fingerprint: from.GetFingerprint(),
+	}
+	return f
 }
 
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {
-	const numbersAndTags, perEntry = 256, 16
+	const numbersAndTags, perEntry = 300, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
 	if f == nil || len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil {
@@ -30,6 +44,9 @@ func SizeAtMost(c *Command) int {
 	size := numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)
 	if f.Conditions != nil {
 		size += perEntry + proto.Size(f.Conditions)
+	}
+	if f.Digests != nil {
+		size += perEntry + proto.Size(f.Digests)
 	}
 	return size + perEntry*len(f.Meta) + model.MetaBytes(f.Meta)
 }

@@ -352,7 +352,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34, 0}
 }
 
 // Where a piece of a file is: one record in one volume.
@@ -464,6 +464,9 @@ type FileRow struct {
 	ReplacedStamp uint64 `protobuf:"varint,16,opt,name=replaced_stamp,json=replacedStamp,proto3" json:"replaced_stamp,omitempty"`
 	// On the clock of ExpiryRow: when it was stored at its path, or of an old version when it was replaced.
 	AgesFromMs       uint64      `protobuf:"varint,17,opt,name=ages_from_ms,json=agesFromMs,proto3" json:"ages_from_ms,omitempty"`
+	Digests          *Digests    `protobuf:"bytes,20,opt,name=digests,proto3" json:"digests,omitempty"`
+	Public           bool        `protobuf:"varint,21,opt,name=public,proto3" json:"public,omitempty"`                                               // the S3 ACL public-read. Copies, moves, restores and releases of the row are private
+	ReplayOf         uint64      `protobuf:"fixed64,22,opt,name=replay_of,json=replayOf,proto3" json:"replay_of,omitempty"`                          // WriteID of the lost write that this row repeats; 0: none
 	LinkStamp        *LinkStamp  `protobuf:"bytes,18,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`                         // empty: no link has seen this version
 	ChargedMetaBytes uint64      `protobuf:"varint,52,opt,name=charged_meta_bytes,json=chargedMetaBytes,proto3" json:"charged_meta_bytes,omitempty"` // charged to the quota for meta
 	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
@@ -631,6 +634,27 @@ func (x *FileRow) GetAgesFromMs() uint64 {
 	return 0
 }
 
+func (x *FileRow) GetDigests() *Digests {
+	if x != nil {
+		return x.Digests
+	}
+	return nil
+}
+
+func (x *FileRow) GetPublic() bool {
+	if x != nil {
+		return x.Public
+	}
+	return false
+}
+
+func (x *FileRow) GetReplayOf() uint64 {
+	if x != nil {
+		return x.ReplayOf
+	}
+	return 0
+}
+
 func (x *FileRow) GetLinkStamp() *LinkStamp {
 	if x != nil {
 		return x.LinkStamp
@@ -673,6 +697,99 @@ func (x *FileRow) GetLeases() []*ReleaseLease {
 	return nil
 }
 
+// Hashes of a file's content that a server has computed or verified. Each may be empty.
+type Digests struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Md5               []byte                 `protobuf:"bytes,1,opt,name=md5,proto3" json:"md5,omitempty"`      // for S3's ETag: of the content, or of the MD5s of its parts
+	Parts             uint32                 `protobuf:"varint,2,opt,name=parts,proto3" json:"parts,omitempty"` // how many parts md5 covers; 0: the content as a whole
+	ChecksumAlgorithm string                 `protobuf:"bytes,3,opt,name=checksum_algorithm,json=checksumAlgorithm,proto3" json:"checksum_algorithm,omitempty"`
+	Checksum          string                 `protobuf:"bytes,4,opt,name=checksum,proto3" json:"checksum,omitempty"` // as S3 shows it: base64, and for a composite one "-" and the number of parts
+	Crc64             string                 `protobuf:"bytes,5,opt,name=crc64,proto3" json:"crc64,omitempty"`       // of an S3 part whose checksum has another algorithm: its CRC-64/NVME, in base64
+	Sha256            []byte                 `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	PartsSha256       []byte                 `protobuf:"bytes,7,opt,name=parts_sha256,json=partsSha256,proto3" json:"parts_sha256,omitempty"` // SHA-256 of the SHA-256s of the parts in which it was uploaded
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Digests) Reset() {
+	*x = Digests{}
+	mi := &file_messages_rows_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Digests) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Digests) ProtoMessage() {}
+
+func (x *Digests) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Digests.ProtoReflect.Descriptor instead.
+func (*Digests) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Digests) GetMd5() []byte {
+	if x != nil {
+		return x.Md5
+	}
+	return nil
+}
+
+func (x *Digests) GetParts() uint32 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *Digests) GetChecksumAlgorithm() string {
+	if x != nil {
+		return x.ChecksumAlgorithm
+	}
+	return ""
+}
+
+func (x *Digests) GetChecksum() string {
+	if x != nil {
+		return x.Checksum
+	}
+	return ""
+}
+
+func (x *Digests) GetCrc64() string {
+	if x != nil {
+		return x.Crc64
+	}
+	return ""
+}
+
+func (x *Digests) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
+func (x *Digests) GetPartsSha256() []byte {
+	if x != nil {
+		return x.PartsSha256
+	}
+	return nil
+}
+
 // The retention and the legal hold of one version (cluster/lock).
 type ObjectLock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -687,7 +804,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +816,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +829,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ObjectLock) GetMode() uint32 {
@@ -762,7 +879,7 @@ type LockRule struct {
 
 func (x *LockRule) Reset() {
 	*x = LockRule{}
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +891,7 @@ func (x *LockRule) String() string {
 func (*LockRule) ProtoMessage() {}
 
 func (x *LockRule) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +904,7 @@ func (x *LockRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRule.ProtoReflect.Descriptor instead.
 func (*LockRule) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LockRule) GetMode() uint32 {
@@ -830,7 +947,7 @@ type LinkStamp struct {
 
 func (x *LinkStamp) Reset() {
 	*x = LinkStamp{}
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +959,7 @@ func (x *LinkStamp) String() string {
 func (*LinkStamp) ProtoMessage() {}
 
 func (x *LinkStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +972,7 @@ func (x *LinkStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
 func (*LinkStamp) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *LinkStamp) GetLink() uint64 {
@@ -932,7 +1049,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1061,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1074,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -986,7 +1103,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +1115,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +1128,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -1102,7 +1219,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1231,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1244,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -1187,7 +1304,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1199,7 +1316,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1212,7 +1329,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -1394,7 +1511,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1406,7 +1523,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1419,7 +1536,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -1496,7 +1613,7 @@ type FileLimit struct {
 
 func (x *FileLimit) Reset() {
 	*x = FileLimit{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1508,7 +1625,7 @@ func (x *FileLimit) String() string {
 func (*FileLimit) ProtoMessage() {}
 
 func (x *FileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1521,7 +1638,7 @@ func (x *FileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
 func (*FileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *FileLimit) GetFiles() int64 {
@@ -1552,7 +1669,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1681,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1694,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1619,7 +1736,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1748,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1761,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1678,7 +1795,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +1807,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +1820,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1752,7 +1869,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1881,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1894,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -1810,7 +1927,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +1939,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +1952,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -1900,7 +2017,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2029,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2042,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -1966,7 +2083,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2095,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2108,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -2022,7 +2139,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2034,7 +2151,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2047,7 +2164,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -2098,7 +2215,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2227,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2240,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *IdempotencyRow) GetKey() string {
@@ -2175,7 +2292,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2304,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2317,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2344,7 +2461,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2473,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2486,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2455,7 +2572,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2584,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2597,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2672,7 +2789,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2801,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2814,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -2745,7 +2862,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +2874,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +2887,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2815,7 +2932,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2944,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2957,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -2965,7 +3082,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2977,7 +3094,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2990,7 +3107,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -3035,7 +3152,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3164,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3177,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3225,7 +3342,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3354,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3367,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3398,7 +3515,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3410,7 +3527,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3423,7 +3540,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3460,7 +3577,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3472,7 +3589,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3485,7 +3602,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3531,7 +3648,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3660,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3673,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3631,7 +3748,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3760,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3773,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{32}
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3769,7 +3886,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3898,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3911,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -3821,7 +3938,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +3950,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +3963,7 @@ func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
 func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5, 0}
 }
 
 func (x *LinkStamp_Seen) GetOrigin() uint64 {
@@ -3874,7 +3991,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3886,7 +4003,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3899,7 +4016,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -3930,13 +4047,14 @@ type IdempotencyRow_Write struct {
 	SizeBytes     uint64                 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	Crc32C        uint32                 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Result        []byte                 `protobuf:"bytes,5,opt,name=result,proto3" json:"result,omitempty"` // an encoded CommandResult
+	Fingerprint   uint64                 `protobuf:"fixed64,6,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4066,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4079,7 @@ func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *IdempotencyRow_Write) GetItem() uint32 {
@@ -3999,6 +4117,13 @@ func (x *IdempotencyRow_Write) GetResult() []byte {
 	return nil
 }
 
+func (x *IdempotencyRow_Write) GetFingerprint() uint64 {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return 0
+}
+
 var File_messages_rows_proto protoreflect.FileDescriptor
 
 const file_messages_rows_proto_rawDesc = "" +
@@ -4014,7 +4139,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xc0\a\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xa4\b\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -4037,7 +4162,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\fstored_stamp\x18\x0f \x01(\x04R\vstoredStamp\x12%\n" +
 	"\x0ereplaced_stamp\x18\x10 \x01(\x04R\rreplacedStamp\x12 \n" +
 	"\fages_from_ms\x18\x11 \x01(\x04R\n" +
-	"agesFromMs\x124\n" +
+	"agesFromMs\x12-\n" +
+	"\adigests\x18\x14 \x01(\v2\x13.tiercel.v1.DigestsR\adigests\x12\x16\n" +
+	"\x06public\x18\x15 \x01(\bR\x06public\x12\x1b\n" +
+	"\treplay_of\x18\x16 \x01(\x06R\breplayOf\x124\n" +
 	"\n" +
 	"link_stamp\x18\x12 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\x12,\n" +
 	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
@@ -4047,7 +4175,15 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x06leases\x18> \x03(\v2\x18.tiercel.v1.ReleaseLeaseR\x06leases\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xad\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x01\n" +
+	"\aDigests\x12\x10\n" +
+	"\x03md5\x18\x01 \x01(\fR\x03md5\x12\x14\n" +
+	"\x05parts\x18\x02 \x01(\rR\x05parts\x12-\n" +
+	"\x12checksum_algorithm\x18\x03 \x01(\tR\x11checksumAlgorithm\x12\x1a\n" +
+	"\bchecksum\x18\x04 \x01(\tR\bchecksum\x12\x14\n" +
+	"\x05crc64\x18\x05 \x01(\tR\x05crc64\x12\x16\n" +
+	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12!\n" +
+	"\fparts_sha256\x18\a \x01(\fR\vpartsSha256\"\xad\x01\n" +
 	"\n" +
 	"ObjectLock\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\rR\x04mode\x12\"\n" +
@@ -4200,18 +4336,19 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06tenant\x18\x04 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xfe\x01\n" +
+	"\x05begun\x18\x05 \x01(\x04R\x05begun\"\xa0\x02\n" +
 	"\x0eIdempotencyRow\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x128\n" +
-	"\x06writes\x18\x03 \x03(\v2 .tiercel.v1.IdempotencyRow.WriteR\x06writes\x1a\x87\x01\n" +
+	"\x06writes\x18\x03 \x03(\v2 .tiercel.v1.IdempotencyRow.WriteR\x06writes\x1a\xa9\x01\n" +
 	"\x05Write\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\rR\x04item\x12\x1b\n" +
 	"\tpath_hash\x18\x02 \x01(\x06R\bpathHash\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\x04R\tsizeBytes\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xad\x04\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\x12 \n" +
+	"\vfingerprint\x18\x06 \x01(\x06R\vfingerprint\"\xad\x04\n" +
 	"\tWorkerRow\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1b\n" +
 	"\tdisk_type\x18\x02 \x01(\tR\bdiskType\x12\x0e\n" +
@@ -4481,7 +4618,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -4491,98 +4628,100 @@ var file_messages_rows_proto_goTypes = []any{
 	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
 	(*Extent)(nil),               // 6: tiercel.v1.Extent
 	(*FileRow)(nil),              // 7: tiercel.v1.FileRow
-	(*ObjectLock)(nil),           // 8: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 9: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 10: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),          // 11: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 12: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 13: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 14: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 15: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 16: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 17: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 18: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 19: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 20: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 21: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 22: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 23: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 24: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 25: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 26: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 27: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 28: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 29: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 30: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 31: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 32: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 33: tiercel.v1.Settings
-	(*JobRow)(nil),               // 34: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 35: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 36: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 37: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 38: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 39: tiercel.v1.StagingRow
-	nil,                          // 40: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 41: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 42: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 43: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 44: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),         // 45: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),      // 46: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 47: tiercel.v1.BackupPin
-	(*Release)(nil),              // 48: tiercel.v1.Release
+	(*Digests)(nil),              // 8: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 9: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 10: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 11: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),          // 12: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 13: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 14: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 15: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 16: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 17: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 18: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 19: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 20: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 21: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 22: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 23: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 24: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 25: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 26: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 27: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 28: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 29: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 30: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 31: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 32: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 33: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 34: tiercel.v1.Settings
+	(*JobRow)(nil),               // 35: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 36: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 37: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 38: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 39: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 40: tiercel.v1.StagingRow
+	nil,                          // 41: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 42: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 43: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 44: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 45: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),         // 46: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),      // 47: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 48: tiercel.v1.BackupPin
+	(*Release)(nil),              // 49: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	6,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	40, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	10, // 2: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	8,  // 3: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	45, // 4: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	41, // 5: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	10, // 6: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	6,  // 7: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 8: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	12, // 9: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	13, // 10: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	32, // 11: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	32, // 12: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	17, // 13: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	16, // 14: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	18, // 15: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 16: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	9,  // 17: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	42, // 18: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	18, // 19: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	46, // 20: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	46, // 21: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	23, // 22: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	38, // 23: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	43, // 24: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 25: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	27, // 26: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 27: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 28: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	37, // 29: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	36, // 30: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	33, // 31: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	31, // 32: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	32, // 33: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	30, // 34: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	32, // 35: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	47, // 36: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	29, // 37: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 38: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 39: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	35, // 40: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	44, // 41: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	48, // 42: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 43: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	41, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	8,  // 2: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	11, // 3: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	9,  // 4: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	46, // 5: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	42, // 6: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	11, // 7: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	6,  // 8: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 9: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	13, // 10: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	14, // 11: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	33, // 12: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	33, // 13: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	18, // 14: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	17, // 15: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	19, // 16: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 17: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	10, // 18: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	43, // 19: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	19, // 20: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	47, // 21: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	47, // 22: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	24, // 23: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	39, // 24: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	44, // 25: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 26: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	28, // 27: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 28: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 29: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	38, // 30: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	37, // 31: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	34, // 32: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	32, // 33: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	33, // 34: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	31, // 35: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	33, // 36: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	48, // 37: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	30, // 38: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 39: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 40: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	36, // 41: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	45, // 42: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	49, // 43: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 44: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4594,14 +4733,14 @@ func file_messages_rows_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
-	file_messages_rows_proto_msgTypes[2].OneofWrappers = []any{}
+	file_messages_rows_proto_msgTypes[3].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

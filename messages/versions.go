@@ -2,6 +2,7 @@ package messages
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -20,3 +21,8 @@ func (x *FileRow) VersionID() uint64 { return cmp.Or(x.GetFirstVersion(), x.GetV
 
 // Old reports whether the row is an old version or a delete marker, and not the current file of its path.
 func (x *FileRow) Old() bool { return x.GetReplacedStamp() != 0 || x.GetDeleteMarker() }
+
+// MatchesAny reports whether the version or the version id of a row, which may be nil, is one of these.
+func (x *FileRow) MatchesAny(versions []uint64) bool {
+	return x != nil && (slices.Contains(versions, x.Version) || slices.Contains(versions, x.VersionID()))
+}

@@ -3148,6 +3148,7 @@ type ScanVolumeReply_Record struct {
 	Part          uint32                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
 	Crc32C        uint32                 `protobuf:"fixed32,4,opt,name=crc32c,proto3" json:"crc32c,omitempty"`
 	Extent        *Extent                `protobuf:"bytes,5,opt,name=extent,proto3" json:"extent,omitempty"`
+	CopyOf        uint64                 `protobuf:"fixed64,6,opt,name=copy_of,json=copyOf,proto3" json:"copy_of,omitempty"` // as PutFile.found_copy_of
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3215,6 +3216,13 @@ func (x *ScanVolumeReply_Record) GetExtent() *Extent {
 		return x.Extent
 	}
 	return nil
+}
+
+func (x *ScanVolumeReply_Record) GetCopyOf() uint64 {
+	if x != nil {
+		return x.CopyOf
+	}
+	return 0
 }
 
 var File_messages_worker_proto protoreflect.FileDescriptor
@@ -3419,20 +3427,21 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x14\n" +
 	"\x05below\x18\x04 \x01(\x04R\x05below\x12!\n" +
-	"\fskip_damaged\x18\x05 \x01(\bR\vskipDamaged\"\xfb\x02\n" +
+	"\fskip_damaged\x18\x05 \x01(\bR\vskipDamaged\"\x94\x03\n" +
 	"\x0fScanVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\x04R\x06volume\x12<\n" +
 	"\arecords\x18\x04 \x03(\v2\".tiercel.v1.ScanVolumeReply.RecordR\arecords\x12\x14\n" +
 	"\x05below\x18\x05 \x01(\x04R\x05below\x12\x18\n" +
-	"\askipped\x18\x06 \x01(\rR\askipped\x1a\x8c\x01\n" +
+	"\askipped\x18\x06 \x01(\rR\askipped\x1a\xa5\x01\n" +
 	"\x06Record\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\rR\x04part\x12\x16\n" +
 	"\x06crc32c\x18\x04 \x01(\aR\x06crc32c\x12*\n" +
-	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"\xa2\x01\n" +
+	"\x06extent\x18\x05 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x17\n" +
+	"\acopy_of\x18\x06 \x01(\x06R\x06copyOf\"\xa2\x01\n" +
 	"\bDropCopy\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1f\n" +

@@ -82,7 +82,6 @@ type Log struct {
 	// directIndex is the read index of direct lookups. It stands still while no other node has the log: then only this
 	// node's catalog reveals entries, so a lookup need not wait for those that are committed and not yet applied.
 	directIndex uint64
-	encoder     messages.CommandEncoder
 	held        []heldRead // waiting for an own-term entry
 	reads       map[uint64]heldRead
 	nextRead    uint64
@@ -261,7 +260,7 @@ func (l *Log) onPropose(ctx *runtime.Context, m *messages.Propose) {
 	}
 	entries := make([]*raftpb.Entry, 0, len(m.Commands))
 	for _, c := range m.Commands {
-		data, err := l.encoder.Encode(c)
+		data, err := messages.MarshalDeterministic(c)
 		if err == nil && len(data) > model.MaxCommandBytes {
 			err = model.Errorf(model.CodeTooLarge, "propose",
 				"a command of %d bytes is above the limit of %d", len(data), model.MaxCommandBytes)

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"time"
@@ -118,7 +119,7 @@ func writing(size int) editor {
 	return func(n *siteNode, path string, old *edit, row *messages.FileRow) ([]*edit, error) {
 		body := make([]byte, size)
 		randomReader{n.site.random}.Read(body)
-		return n.store(n.site.newEdit(path, body, old), 1, unchanged(row))
+		return n.store(n.site.newEdit(path, selfChecked(body), old), 1, unchanged(row))
 	}
 }
 
@@ -186,4 +187,12 @@ func (n *siteNode) changeAny() error {
 		do = retiering
 	}
 	return n.change(linkedDir+name, do)
+}
+
+// selfChecked ends a body with the CRC of its other bytes, as Zarr does. All such bodies have the same CRC.
+func selfChecked(body []byte) []byte {
+	if end := len(body) - 4; end > 4 {
+		binary.LittleEndian.PutUint32(body[end:], crcOf(body[:end]))
+	}
+	return body
 }

@@ -44,8 +44,8 @@ func (w *Worker) copyRecord(ctx *runtime.Context, to *actor.PID, m *messages.Cop
 	})
 }
 
-// onRecordRead appends the content. The new record carries session 0, which no gateway uses. It becomes live only
-// through the log.
+// onRecordRead appends the content. The new record carries session 0, which no gateway uses, and names its original
+// in place of a sequence. It becomes live only through the log.
 func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply) {
 	number := r.Header.GetRequest()
 	c := w.records[number]
@@ -62,7 +62,8 @@ func (w *Worker) onRecordRead(ctx *runtime.Context, r *messages.ReadExtentReply)
 			model.CodeStaleEpoch, "copy record", "this worker has accepted epoch %v during the read", w.epoch))})
 		return
 	}
-	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Part: r.Part, Body: r.Body}
+	item := &messages.AppendItem{Tenant: m.Tenant, Path: m.Path, Sequence: m.Extent.RecordID(), Part: r.Part,
+		Body: r.Body}
 	if m.Tenant == "" { // its owner is a manifest. The scan after a recovery needs a name in every header
 		item.Tenant, item.Path = r.Tenant, r.Path
 	}

@@ -51,8 +51,12 @@ func scan(volumes *volume.Store, m *messages.ScanVolume, r *messages.ScanVolumeR
 			r.Skipped++
 			return nil
 		}
+		var copyOf uint64
+		if rec.Session == 0 {
+			copyOf = rec.Sequence
+		}
 		r.Records = append(r.Records, &messages.ScanVolumeReply_Record{
-			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: crc32.Checksum(body, table),
+			Tenant: rec.Tenant, Path: rec.Path, Part: rec.Part, Crc32C: crc32.Checksum(body, table), CopyOf: copyOf,
 			Extent: &messages.Extent{
 				Volume: m.Volume, Generation: state.Generation, Offset: at.Offset, RecordBytes: at.RecordBytes,
 				BodyBytes: at.BodyBytes, HeaderCrc32C: at.HeaderCRC,

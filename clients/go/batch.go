@@ -3,6 +3,7 @@ package tiercel
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/binary"
 	"net/http"
 	"slices"
@@ -18,6 +19,7 @@ type BatchFile struct {
 	Content     []byte
 	ContentType string
 	Meta        map[string]string
+	Hash        bool // as in PutOptions
 }
 
 // PutBatch stores files of less than 8 MiB together with one request, and returns those that were refused. Unlike a
@@ -81,6 +83,7 @@ const (
 	recordData = 2<<3 | 2
 	recordType = 4<<3 | 2
 	recordMeta = 5<<3 | 2
+	recordHash = 6<<3 | 2
 	entryName  = 1<<3 | 2 // of an entry of recordMeta
 	entryValue = 2<<3 | 2
 )
@@ -98,6 +101,10 @@ func (b *batch) add(f BatchFile) {
 	}
 	for name, value := range f.Meta {
 		front = appendField(front, recordMeta, appendField(appendField(nil, entryName, name), entryValue, value))
+	}
+	if f.Hash {
+		hash := sha256.Sum256(content)
+		front = appendField(front, recordHash, hash[:])
 	}
 	front = append(front, recordData)
 	front = binary.AppendUvarint(front, uint64(len(content)))

@@ -1,10 +1,17 @@
 package tiercel
 
 import (
+	"cmp"
+	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"encoding/hex"
+	"errors"
 	"hash/crc32"
 	"io"
+
+	"tiercel/httpapi/api"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -31,4 +38,47 @@ func ChecksumOf(r io.Reader) (string, error) {
 	sum := crc32.New(castagnoli)
 	_, err := io.Copy(sum, r)
 	return encodeChecksum(sum.Sum32()), err
+}
+
+// hash returns the SHA-256 of a source whose size is known.
+func (s Source) hash(ctx context.Context) ([]byte, error) {
+	r, err := s.Open()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	sum := sha256.New()
+	for left := s.Size; left > 0 && err == nil; left -= partBytes {
+		if _, err = io.CopyN(sum, r, min(left, partBytes)); errors.Is(err, io.EOF) {
+			return nil, errShrunk
+		}
+		err = cmp.Or(err, ctx.Err())
+	}
+	return sum.Sum(nil), err
+}
+
+// HasContent reports whether a stored file is known to have the content of f, by a SHA-256 that the server has verified
+// (PutOptions.Hash). Size and CRC prove nothing: all files that end with their own CRC have the same one.
+func HasContent(ctx context.Context, stored api.FileDetails, f io.ReaderAt) bool {
+	if n, _ := f.ReadAt(make([]byte, 1), stored.SizeBytes); n > 0 || stored.SHA256+stored.PartsSHA256 == "" {
+		return n == 0 && stored.SizeBytes == 0
+	}
+	if stored.SHA256 != "" {
+		return section(f, 0, stored.SizeBytes).hashesTo(ctx, stored.SHA256)
+	}
+	var hashes []byte
+	for _, part := range cutParts(f, stored.SizeBytes) {
+		hash, err := part.hash(ctx)
+		if err != nil {
+			return false
+		}
+		hashes = append(hashes, hash...)
+	}
+	return BytesSource(hashes).hashesTo(ctx, stored.PartsSHA256)
+}
+
+// hashesTo reports whether a source can be read and has a SHA-256, given in hexadecimal.
+func (s Source) hashesTo(ctx context.Context, want string) bool {
+	hash, err := s.hash(ctx)
+	return err == nil && hex.EncodeToString(hash) == want
 }

@@ -13,13 +13,7 @@ import (
 // because it is stranded or corrupt. Otherwise it returns why the version is kept. With dryRun it only checks.
 func (c *Client) DropUnreadable(ctx context.Context, path string, version uint64, dryRun bool) (string, error) {
 	op := "drop " + path
-	var info Info
-	err := c.repeat(ctx, op, true, func(timeout time.Duration) (_ bool, err error) {
-		ctx, end := context.WithTimeoutCause(ctx, timeout, errStalled)
-		defer end()
-		info, err = c.head(ctx, op, path, version)
-		return false, err
-	})
+	info, err := c.HeadVersion(ctx, path, version)
 	switch {
 	case model.CodeOf(err) == model.CodeNotFound:
 		return "replaced or deleted meanwhile", nil

@@ -83,6 +83,18 @@ func (c *Client) GetVersion(
 	return d.info, nil
 }
 
+// HeadVersion describes one version of a file.
+func (c *Client) HeadVersion(ctx context.Context, path string, version uint64) (info Info, err error) {
+	op := "look up " + path
+	err = c.repeat(ctx, op, true, func(timeout time.Duration) (_ bool, err error) {
+		ctx, end := context.WithTimeoutCause(ctx, timeout, errStalled)
+		defer end()
+		info, err = c.head(ctx, op, path, version)
+		return false, err
+	})
+	return info, err
+}
+
 // download is the state that survives from one attempt to the next.
 type download struct {
 	c        *Client

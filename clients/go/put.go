@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -48,6 +49,9 @@ type PutOptions struct {
 	Tier        model.Tier        // TierUnset: the path decides
 	Meta        map[string]string // X-Meta-*, names without the prefix
 	ContentType string
+	// Hash sends a SHA-256, which the server verifies and stores, so that HasContent can recognize the file. The source
+	// is read twice. It has no effect on a source that can be read only once.
+	Hash bool
 	// IfMatch stores the file only over the version with this ETag, or with "*" over any. IfNoneMatch "*" stores it
 	// only where there is none. Otherwise the error is precondition_failed.
 	IfMatch, IfNoneMatch string
@@ -85,11 +89,11 @@ func (c *Client) Put(ctx context.Context, path string, src Source, o PutOptions)
 		}
 	}
 	o.setConditions(k.header)
-	return c.sendContent(ctx, k, src, o.Progress)
+	return c.sendContent(ctx, k, src, o)
 }
 
 // sendContent repeats a request with src as its body until the server confirms its size and checksum.
-func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress func(int64)) (api.Receipt, error) {
+func (c *Client) sendContent(ctx context.Context, k *call, src Source, o PutOptions) (api.Receipt, error) {
 	if src.Size >= 0 && src.Size <= smallBytes {
 		content, err := readSmall(src)
 		if err != nil {
@@ -98,13 +102,20 @@ func (c *Client) sendContent(ctx context.Context, k *call, src Source, progress 
 		k.header.Set("X-Checksum-Crc32c", encodeChecksum(UpdateChecksum(0, content)))
 		src = BytesSource(content)
 	}
+	if o.Hash && src.Spent == nil && src.Size >= 0 {
+		hash, err := src.hash(ctx)
+		if err != nil {
+			return api.Receipt{}, model.Errorf(model.CodeInternal, k.op, "%w", err)
+		}
+		k.header.Set("Content-Digest", "sha-256=:"+base64.StdEncoding.EncodeToString(hash)+":")
+	}
 	if src.Spent == nil { // otherwise a peer that fails could not be left
 		c.spreadBody(ctx, k, src.Size)
 	}
 	var receipt api.Receipt
 	err := c.repeat(ctx, k.op, true, func(timeout time.Duration) (bool, error) {
 		var err error
-		receipt, err = c.putOnce(ctx, timeout, *k, src, progress)
+		receipt, err = c.putOnce(ctx, timeout, *k, src, o.Progress)
 		return false, finalIfSpent(err, src)
 	})
 	return receipt, err

@@ -23,8 +23,9 @@ type Upload struct {
 }
 
 type part struct {
-	size int64
-	crc  uint32
+	size   int64
+	crc    uint32
+	sha256 string // only of a part that was there when the upload was resumed
 }
 
 // BeginUpload begins an upload, or resumes the unfinished upload with the same path and key. An empty key always
@@ -49,7 +50,7 @@ func (c *Client) BeginUpload(ctx context.Context, path, key string, o PutOptions
 	}
 	u := &Upload{c: c, id: state.UploadID, path: path, o: o, parts: map[int]part{}}
 	for _, p := range state.Parts {
-		u.parts[p.Number] = part{p.SizeBytes, decodeChecksum(p.ChecksumCRC32C)}
+		u.parts[p.Number] = part{p.SizeBytes, decodeChecksum(p.ChecksumCRC32C), p.SHA256}
 	}
 	return u, nil
 }
@@ -70,7 +71,7 @@ func (u *Upload) join(last int) (count int, whole part) {
 		if !ok {
 			break
 		}
-		whole = part{whole.size + p.size, model.JoinChecksums(whole.crc, p.crc, uint64(p.size))}
+		whole = part{size: whole.size + p.size, crc: model.JoinChecksums(whole.crc, p.crc, uint64(p.size))}
 	}
 	return count, whole
 }
@@ -89,11 +90,11 @@ func (u *Upload) PutPart(ctx context.Context, number int, src Source) error {
 		op: "put " + u.path, method: http.MethodPut, path: "/uploads/" + u.id,
 		query: given("part", strconv.Itoa(number)), header: http.Header{},
 	}
-	stored, err := u.c.sendContent(ctx, k, src, u.o.Progress) // the answer has size and checksum as a receipt has them
+	stored, err := u.c.sendContent(ctx, k, src, u.o) // the answer has size and checksum as a receipt has them
 	if err == nil {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		u.parts[number] = part{stored.SizeBytes, decodeChecksum(stored.ChecksumCRC32C)}
+		u.parts[number] = part{size: stored.SizeBytes, crc: decodeChecksum(stored.ChecksumCRC32C)}
 	}
 	return err
 }

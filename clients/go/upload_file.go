@@ -39,7 +39,7 @@ func FormatModified(t time.Time) string { return fmt.Sprintf("%d.%09d", t.Unix()
 var ErrFileChanged = errors.New("it changed while it was read, so it was not stored: put it again")
 
 // UploadFile stores a local file in parts, and sets MetaModified. After a failure or a crash, the same call on the same
-// machine sends only the parts that are missing or have another checksum. It starts over if the file's modification
+// machine sends only the parts that are missing or have another SHA-256. It starts over if the file's modification
 // time or the options have changed.
 func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutOptions) (api.Receipt, error) {
 	before, err := f.Stat()
@@ -55,7 +55,7 @@ func (c *Client) UploadFile(ctx context.Context, path string, f *os.File, o PutO
 	}
 	meta := map[string]string{MetaModified: FormatModified(before.ModTime())}
 	maps.Copy(meta, o.Meta)
-	o.Meta = meta
+	o.Meta, o.Hash = meta, true
 	u, err := c.resumeFile(ctx, path, f.Name(), o)
 	if err != nil {
 		return api.Receipt{}, err
@@ -126,11 +126,15 @@ func (c *Client) resumeFile(ctx context.Context, path, name string, o PutOptions
 // cutParts returns the parts of a file; an empty file has one.
 func cutParts(f io.ReaderAt, size int64) (parts []Source) {
 	for next := int64(0); next < size || parts == nil; {
-		at, length := next, min(size-next, partBytes*int64(1+len(parts)/partsOfASize))
-		open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, at, length)), nil }
-		parts, next = append(parts, Source{Size: length, Open: open}), at+length
+		length := min(size-next, partBytes*int64(1+len(parts)/partsOfASize))
+		parts, next = append(parts, section(f, next, length)), next+length
 	}
 	return parts
+}
+
+func section(f io.ReaderAt, at, length int64) Source {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(f, at, length)), nil }
+	return Source{Size: length, Open: open}
 }
 
 // store sends the parts, and completes the upload unless check fails. A part that the cluster has lost meanwhile is
@@ -170,7 +174,7 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 		number, src := next+1, parts[next]
 		next, running = next+1, running+1
 		go func() {
-			if u.holds(number, src) {
+			if u.holds(ctx, number, src) {
 				u.o.Progress(src.Size)
 			} else if err := u.PutPart(ctx, number, src); err != nil {
 				stop(err)
@@ -181,17 +185,8 @@ func (u *Upload) sendMissing(ctx context.Context, parts []Source) error {
 	return context.Cause(ctx)
 }
 
-// holds reports whether the stored part has the size and checksum of src.
-func (u *Upload) holds(number int, src Source) bool {
-	stored, ok := u.part(number)
-	if !ok || stored.size != src.Size {
-		return false
-	}
-	r, err := src.Open()
-	if err != nil {
-		return false
-	}
-	defer r.Close()
-	sum, err := ChecksumOf(r)
-	return err == nil && sum == encodeChecksum(stored.crc)
+// holds reports whether an earlier process has stored a part with the SHA-256 of src.
+func (u *Upload) holds(ctx context.Context, number int, src Source) bool {
+	stored, _ := u.part(number)
+	return stored.sha256 != "" && stored.size == src.Size && src.hashesTo(ctx, stored.sha256)
 }

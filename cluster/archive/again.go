@@ -3,6 +3,8 @@ package archive
 import (
 	"maps"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/messages"
 )
 
@@ -34,7 +36,7 @@ func (g Gap) Store(kept, now *messages.FileRow, sure bool) Again {
 	switch untouched := now != nil && now.Version < g.Common; {
 	case kept.Version < min(g.Common, g.From): // Common may be greater than From
 		return Leave // the cluster had this version, so any difference is a client's later change
-	case Identical(now, kept.SizeBytes, kept.Crc32C) && (!sure || !untouched || sameAttributes(now, kept)):
+	case Identical(now, kept) && (!sure || !untouched || sameAttributes(now, kept)):
 		return Leave
 	case untouched && sure:
 		return Replace
@@ -56,5 +58,6 @@ func (g Gap) Missing(now *messages.FileRow) Again {
 }
 
 func sameAttributes(a, b *messages.FileRow) bool {
-	return a.ContentType == b.ContentType && a.TierAsked == b.TierAsked && maps.Equal(a.Meta, b.Meta)
+	return a.ContentType == b.ContentType && a.TierAsked == b.TierAsked && a.Public == b.Public &&
+		maps.Equal(a.Meta, b.Meta) && proto.Equal(a.Digests, b.Digests)
 }

@@ -11,8 +11,10 @@ import (
 
 // In these cases the logs are the same below entry 100, and a file with version 120 is of the lost part.
 func TestGap_OnlyWhatHasNotChangedSinceIsReplacedOrDeletedAgain(t *testing.T) {
-	row := func(version uint64, crc uint32) *messages.FileRow {
-		return &messages.FileRow{Version: version, Crc32C: crc}
+	row := func(version uint64, content byte) *messages.FileRow {
+		return &messages.FileRow{
+			Version: version, SizeBytes: 8, Crc32C: 7, Digests: &messages.Digests{Sha256: []byte{content}},
+		}
 	}
 	renamed := row(90, 1)
 	renamed.ContentType = "text/plain"

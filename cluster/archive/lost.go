@@ -38,9 +38,9 @@ func LostMeta(original string, part uint32) map[string]string {
 	return meta
 }
 
-// Identical reports whether row, which may be nil, has this size and checksum.
-func Identical(row *messages.FileRow, bytes uint64, crc uint32) bool {
-	return row != nil && row.SizeBytes == bytes && row.Crc32C == crc
+// Identical reports whether two files of one path, which may be nil, are known to have the same content.
+func Identical(a, b *messages.FileRow) bool {
+	return !messages.Differ(a, b) && a.WriteID() == b.WriteID() || messages.EqualContent(a, b)
 }
 
 // Extends reports whether a copy from before a recovery has more than the row of its volume describes. A copy of an

@@ -151,8 +151,15 @@ func (t tree) store(path string, want *messages.FileRow, except ...string) {
 	}
 }
 
-// addVersion allows a new version that has all fields of source, apart from its place in the history and its lock.
+// addVersion allows a new version that is a private copy of source.
 func (t tree) addVersion(path string, source *messages.FileRow, requested *messages.ObjectLock, except ...string) {
+	source = proto.CloneOf(source)
+	source.Public, source.ReplayOf = false, 0
+	t.addWritten(path, source, requested, except...)
+}
+
+// addWritten allows a new version that has all fields of source, apart from its place in the history and its lock.
+func (t tree) addWritten(path string, source *messages.FileRow, requested *messages.ObjectLock, except ...string) {
 	t.displace(path)
 	rule, locks := t.rules(path)
 	want := proto.CloneOf(source)
@@ -230,25 +237,28 @@ func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) 
 
 // writeRow allows a new version, or with inPlace a change of tier, which keeps all that the attributes do not name.
 func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow, inPlace bool) {
-	want, except := &messages.FileRow{}, ownCharge
+	want, except := &messages.FileRow{
+		ModifiedUnixMs: cmp.Or(file.ModifiedUnixMs, t.cmd.ProposedUnixMs), Digests: file.Digests,
+		ReplayOf: file.ReplayOf,
+	}, ownCharge
 	if inPlace {
 		want = t.current(file.Path)
 	}
 	want.SizeBytes, want.Crc32C, want.Tier, want.TierAsked = file.SizeBytes, file.Crc32C, file.Tier, file.TierAsked
-	want.ContentType, want.ModifiedUnixMs = file.ContentType, cmp.Or(file.ModifiedUnixMs, t.cmd.ProposedUnixMs)
+	want.ContentType = file.ContentType
 	want.Extents, want.Manifest, want.ManifestExtents = content.GetExtents(), content.GetManifest(), 0
 	want.SharedCharge = 0
 	if model.StagingOf(file.Path) != "" && t.cmd.GetPutFile().GetShares().GetPath() != file.Path {
 		want.SharedCharge = content.GetSharedCharge()
 	}
 	if !inPlace || file.LinkStamp != nil {
-		want.Meta, want.LinkStamp = file.Meta, file.LinkStamp
+		want.Meta, want.LinkStamp, want.Public = file.Meta, file.LinkStamp, file.Public
 	}
 	if t.replicate(file.Path) && file.LinkStamp == nil {
 		except += " " + restamped(want)
 	}
 	if !inPlace {
-		t.addVersion(file.Path, want, file.Lock, except)
+		t.addWritten(file.Path, want, file.Lock, except)
 		return
 	}
 	rule, locks := t.rules(file.Path)
@@ -261,7 +271,7 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	want.FirstVersion, want.Version = want.VersionID(), t.index
 	if rule == nil {
 		t.edit(file.Path, "-")
-		want.FirstVersion, want.Versioned, want.StoredStamp, want.RestoredFrom = 0, false, 0, 0
+		want.Versioned, want.StoredStamp, want.RestoredFrom = false, 0, 0
 	}
 	t.store(file.Path, want, except)
 }

@@ -2,6 +2,7 @@ package catalog_test
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"path"
 	"strconv"
@@ -52,6 +53,15 @@ func (s *randomSite) attributes(name string) *messages.FileAttributes {
 		Tenant: s.tenant, Path: name, Tier: tier, TierAsked: oneOf(s, 0, tier, tier), SizeBytes: 100 + s.some(100),
 		Crc32C: s.rng.Uint32(), ContentType: fmt.Sprint("text/", s.index),
 		Meta: map[string]string{"owner": strings.Repeat("o", oneOf(s, 1, 1, 1500)), model.MetaTags: decimal(s.index)},
+	}
+	file.Public, file.ReplayOf, file.Fingerprint = s.oneIn(2), s.some(3), s.index
+	hash := sha256.Sum256([]byte(file.ContentType))
+	file.Digests = &messages.Digests{
+		Md5: hash[:16], Parts: 2, ChecksumAlgorithm: "crc32", Checksum: decimal(s.index), Crc64: "AA==",
+		Sha256: hash[:], PartsSha256: hash[:],
+	}
+	if s.oneIn(3) { // other content, like Zarr chunks
+		file.SizeBytes, file.Crc32C = 100, 7
 	}
 	if s.oneIn(6) {
 		file.Lock = s.lock()
@@ -153,7 +163,7 @@ func (s *randomSite) changeVersion(name string, row *messages.FileRow) {
 	m := &messages.ChangeVersion{
 		Tenant: s.tenant, Path: name, VersionId: oneOf(s, row.VersionID(), row.Version, row.Version, model.NullVersion),
 		Action:   messages.ChangeVersion_Action(1 + s.some(len(messages.ChangeVersion_Action_name)-1)),
-		MetaName: oneOf(s, model.MetaTags, model.MetaACL), MetaValue: oneOf(s, "", decimal(s.index)),
+		MetaName: oneOf(s, model.MetaTags, "/other"), MetaValue: oneOf(s, "", decimal(s.index)), Public: s.oneIn(2),
 		Lock: s.lock(), SetRetention: s.oneIn(2), BypassGovernance: !s.oneIn(4),
 	}
 	for range 1 + s.some(3) {

@@ -69,6 +69,9 @@ var frames = map[string]func(*frame){
 	"change_version/SET_META": treeFrame(func(t tree, m *messages.ChangeVersion) {
 		t.amend(m.Path, m.VersionId, "charged_meta_bytes meta."+fieldKey(m.MetaName))
 	}),
+	"change_version/SET_ACL": treeFrame(func(t tree, m *messages.ChangeVersion) {
+		t.amend(m.Path, m.VersionId, "public")
+	}),
 	"change_version/SET_LOCK": treeFrame(func(t tree, m *messages.ChangeVersion) {
 		if m.SetRetention {
 			t.amend(m.Path, m.VersionId, "lock.mode lock.until_unix_ms lock.ends_ms")

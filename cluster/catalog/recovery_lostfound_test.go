@@ -105,3 +105,19 @@ func TestScan_AFoundRecordIsStoredOnceAndOnlyFromWithinItsVolume(t *testing.T) {
 	assert.EqualValues(t, 100, r.volume(sealed+1).LiveBytes)
 	assert.Empty(t, r.c.Verify())
 }
+
+func TestScan_SkipsACopyByCompactionButNotOtherContentWithTheSameCRC(t *testing.T) {
+	r, sealed := sealedRig(t)
+	r.mustDo(recoverTo(2))
+	replicaGen, end := r.volume(sealed).Members[0].ReplicaGen, r.volume(sealed).SealedEnd
+	verified := verify(sealed, "w-1", replicaGen, "digest")
+	verified.GetVerifyMember().End = end
+	r.mustDo(verified)
+	r.mustDo(adoptVolume(sealed+1, "w-1", 50, 232))
+	found := putAt("/lost+found/a", sealed+1, 132)
+	found.GetPutFile().FoundFor = new("/users/a")
+	found.GetPutFile().FoundCopyOf = r.c.Version("default", "/users/a", 0).Extents[0].RecordID()
+	assert.False(t, r.mustDo(found).Created)
+	found.GetPutFile().FoundCopyOf = 0
+	assert.True(t, r.mustDo(found).Created)
+}

@@ -108,7 +108,7 @@ func TestLock_ALinkChangesOnlyTagsAndACLOfALockedVersion(t *testing.T) {
 		a.mustDo(a.put("/m/f", 10))
 		ship(a, b)
 		a.mustDo(setMeta("/m/f", 0, model.MetaTags, "k=1"))
-		a.mustDo(setMeta("/m/f", 0, model.MetaACL, "public"))
+		a.mustDo(setPublic("/m/f", true))
 		ship(a, b)
 		require.Len(t, b.versions(), 1, "tags and ACL change in place")
 

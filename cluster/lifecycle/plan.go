@@ -93,6 +93,9 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 	if a.Tier != 0 && a.Tier != f.Row.Tier {
 		p.MoveAt, p.Tier = at(a.MoveSeconds), a.Tier
 	}
+	if p.Tier > f.Row.Tier { // it would lose copies
+		p.MoveAt = lock.RemoveAt(f.Row.Lock, p.MoveAt)
+	}
 	if a.Evict && f.Row.Tier == uint32(model.TierRebuildable) && !f.Versioned && f.Row.SizeBytes > 0 {
 		p.EvictRank = at(model.MaxKeepSeconds) // positive also for the oldest file
 	}

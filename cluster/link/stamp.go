@@ -98,17 +98,16 @@ func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 }
 
 // Conflicts reports whether a change replaces a local file that it did not know of, and that has other content. The
-// file must be kept. Size and checksum count as proof of the same content only between files from before the link,
-// which somebody has probably copied: all files that end with their own CRC have the same one.
+// file must be kept. Equal files from before the link are no conflict: somebody has copied them.
 func Conflicts(incoming, local *messages.LinkEntry) bool {
-	copied := incoming.Stamp.Epoch == 0 && local.Stamp.GetEpoch() == 0 && sameChecksum(incoming.Row, local.Row)
+	copied := incoming.Stamp.Epoch == 0 && local.Stamp.GetEpoch() == 0 && messages.EqualContent(incoming.Row, local.Row)
 	return local.Row != nil && !Knew(incoming.Stamp, local.Stamp) && !copied && !HasContent(local.Row, incoming)
 }
 
 // HasContent reports whether a local file, which may be nil, has the bytes of an incoming one.
 func HasContent(local *messages.FileRow, incoming *messages.LinkEntry) bool {
 	content := local.GetLinkStamp().GetContent()
-	return content != 0 && content == incoming.Stamp.GetContent() && sameChecksum(local, incoming.Row)
+	return content != 0 && content == incoming.Stamp.GetContent() && !messages.Differ(local, incoming.Row)
 }
 
 // SameVersion reports whether a file with this stamp and time differs from a local one only in tier or tags.
@@ -135,10 +134,6 @@ func KeepsQueue(p *messages.LinkPending) bool {
 	return ForLargeFiles(p.GetQueue()) && p.FirstChange != p.Change
 }
 
-func sameChecksum(a, b *messages.FileRow) bool {
-	return a != nil && b != nil && a.SizeBytes == b.SizeBytes && a.Crc32C == b.Crc32C
-}
-
 // Equal reports whether two clusters have the same state of a path. A deletion equals a path that never had a file.
 func Equal(a, b *messages.LinkEntry) bool {
 	if a.GetRow() == nil || b.GetRow() == nil {
@@ -162,7 +157,7 @@ func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes 
 	row := in.Row
 	return &messages.FileAttributes{
 		Tenant: tenant, Path: in.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType,
-		Meta: row.Meta, Lock: lock.Portable(row.Lock),
+		Meta: row.Meta, Lock: lock.Portable(row.Lock), Digests: row.Digests, Public: row.Public,
 		SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs, LinkStamp: in.Stamp,
 	}
 }
@@ -174,7 +169,7 @@ func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 		out.Row = &messages.FileRow{
 			Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,
 			SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, ModifiedUnixMs: row.ModifiedUnixMs,
-			Lock: lock.Portable(row.Lock),
+			Lock: lock.Portable(row.Lock), Digests: row.Digests, Public: row.Public,
 		}
 	}
 	return out

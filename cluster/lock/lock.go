@@ -122,7 +122,8 @@ func Portable(l *messages.ObjectLock) *messages.ObjectLock {
 	return orNil(out)
 }
 
-// RemoveAt postpones the time on the expiry clock at which a lifecycle rule removes a version. 0 means never.
+// RemoveAt postpones the time on the expiry clock at which a lifecycle rule removes a version, or some of its
+// copies. 0 means never.
 func RemoveAt(l *messages.ObjectLock, at uint64) uint64 {
 	if at == 0 || l.GetLegalHold() {
 		return 0

@@ -24,6 +24,7 @@ type BatchItem struct {
 	// As in PutRequest.
 	ContentType, IdempotencyKey string
 	Meta                        map[string]string
+	SHA256                      []byte // verified; nil: unknown
 }
 
 // BatchKeyMark begins the idempotency key of a batch's item. The key of a PUT cannot contain a space.

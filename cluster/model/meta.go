@@ -22,7 +22,7 @@ const (
 // HeaderNames has the name of each Header, in lower case.
 var HeaderNames = [...]string{"cache-control", "content-disposition", "content-encoding", "content-language", "expires"}
 
-// SystemKey names an attribute that only this program sets, such as an ETag. It begins with MetaHidden.
+// SystemKey names an attribute that only this program sets, such as S3 tags. It begins with MetaHidden.
 type SystemKey string
 
 // headerMark begins the stored name of a Header.

@@ -15,6 +15,9 @@ type PutRequest struct {
 	ContentType   string
 	Meta          map[string]string // keys lower-case, without the X-Meta- prefix
 	Lock          Lock
+	Digests       Digests  // the caller vouches for them, or Body fails before its last byte if they are wrong
+	Public        bool     // the S3 ACL public-read
+	ReplayOf      uint64   // the WriteID of a lost write that this one repeats
 	MustNotExist  bool     // If-None-Match: *
 	MustExist     bool     // If-Match: *
 	Versions      []uint64 // If-Match: versions parsed from ETags; with IfMatch
@@ -37,9 +40,8 @@ type PutRequest struct {
 	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
 	// written to disk.
 	Digest hash.Hash
-	// Late returns a new map with the metadata that is known only when Body has been read to its end, under other names
-	// than those of Meta; nil: there is none.
-	Late func() map[string]string
+	// Late returns the digests once Body has been read to its end. It takes the place of Digests; nil: there is none.
+	Late func() Digests
 	// Body is read once, to its end, in pieces as credit allows. It must return
 	// io.ErrUnexpectedEOF when it ends before Size.
 	Body io.Reader

@@ -41,14 +41,8 @@ const (
 	MetaKey    = MetaHidden + "key"
 )
 
-// MetaETag is the hidden metadata that holds the MD5 of a file that was stored through S3.
-const MetaETag = MetaHidden + "etag"
-
 // MetaTags is the hidden metadata that holds the S3 tags of a file or a bucket.
 const MetaTags = MetaHidden + "tags"
-
-// MetaACL is the hidden metadata that holds the S3 ACL of a file or a bucket.
-const MetaACL = MetaHidden + "acl"
 
 // Limits of lifecycle rules.
 const (

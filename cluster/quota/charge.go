@@ -28,7 +28,7 @@ func Charge(cluster *messages.ClusterRow, fileTier uint32, size uint64) int64 {
 		int(cluster.GetReplicationFactor())))
 }
 
-// freeSystemBytes has room for the ETag and the checksums of a file, so that a file without metadata counts its size.
+// freeSystemBytes has room for the upload id and part size of a file, so that a file without metadata counts its size.
 const freeSystemBytes = 256
 
 // ChargeMeta returns the bytes that stored metadata counts against the quota: the names and values of user metadata,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -20,7 +19,7 @@ const selfChecked = 0x48674bc7
 
 // statedHash returns the hash that the writer of a file or the S3 server has recorded, or "".
 func statedHash(row *messages.FileRow) string {
-	return cmp.Or(row.Meta[MetaSHA256], row.Meta[model.MetaETag])
+	return cmp.Or(row.Meta[MetaSHA256], row.Digests.ETag())
 }
 
 // ContentID returns 40 hex digits that two files of releases share only if their content is equal. Equal files without

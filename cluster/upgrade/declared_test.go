@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "13 ff226c3c819a8271"
+const recordedSchema = "13 7299a05a38b85170"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

@@ -64,6 +64,8 @@ type FileDetails struct {
 	Tier           int               `json:"tier"`
 	ETag           string            `json:"etag"`
 	ChecksumCRC32C string            `json:"checksum_crc32c"`
+	SHA256         string            `json:"sha256,omitempty"`       // hexadecimal, if the server has verified one
+	PartsSHA256    string            `json:"parts_sha256,omitempty"` // of the verified SHA-256s of its upload's parts
 	ContentType    string            `json:"content_type"`
 	Meta           map[string]string `json:"meta"`
 	InDoubt        bool              `json:"in_doubt"` // the content may be lost, damaged or out of reach

@@ -3,6 +3,7 @@ package batch
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -82,10 +83,12 @@ func (d *recordsDecoder) decode(message []byte) *model.BatchItem {
 		}
 	case len(r.Data) > model.MaxExtentBytes:
 		return &model.BatchItem{Path: parse.Clip(r.Path), Err: errItemTooLarge(int64(len(r.Data)))}
+	case len(r.Sha256) > 0 && (len(r.Sha256) != sha256.Size || sha256.Sum256(r.Data) != [sha256.Size]byte(r.Sha256)):
+		return &model.BatchItem{Path: parse.Clip(r.Path), Err: badItem("the data does not match its sha256")}
 	}
 	it := d.batch.item(r.Path, model.Tier(r.Tier), int64(len(r.Data)), bytes.NewReader(r.Data))
 	if it.Err == nil {
-		it.ContentType = r.ContentType
+		it.ContentType, it.SHA256 = r.ContentType, r.Sha256
 		it.Meta, it.Err = recordMeta(&r)
 	}
 	return it

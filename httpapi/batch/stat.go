@@ -2,6 +2,7 @@ package batch
 
 import (
 	"context"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"strings"
@@ -100,8 +101,10 @@ func detailsOf(ctx context.Context, gw backend.Gateway, tenant, path string) (d 
 	row := stat.Row
 	d = api.FileDetails{
 		Path: path, SizeBytes: int64(row.SizeBytes), Tier: int(row.Tier),
-		ETag:           string(parse.AppendETag(nil, row.Version, row.Crc32C)),
+		ETag:           string(parse.AppendETag(nil, row.VersionID(), row.Crc32C)),
 		ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
+		SHA256:         hex.EncodeToString(row.Digests.GetSha256()),
+		PartsSHA256:    hex.EncodeToString(row.Digests.GetPartsSha256()),
 		ContentType:    model.DecodeContentType(row.ContentType), Meta: map[string]string{}, InDoubt: inDoubt(stat),
 	}
 	maps.Copy(d.Meta, model.DecodeMeta(row.Meta).User)

@@ -3,7 +3,6 @@ package files
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -75,7 +74,7 @@ func (w *WriteConditions) ResolveDate(ctx context.Context, gw backend.Gateway, t
 		return model.Errorf(model.CodePreconditionFailed, "read conditions",
 			"the file was modified after the date in If-Unmodified-Since")
 	default:
-		w.versions = []uint64{stat.Row.Version}
+		w.versions = []uint64{stat.Row.VersionID()}
 	}
 	return nil
 }
@@ -93,7 +92,7 @@ func (w *WriteConditions) precheck(ctx context.Context, gw backend.Gateway, req 
 	}
 	now := stat.GetRow().GetVersion() // 0: there is no file
 	if !(w.mustNotExist && now != 0 || w.mustExist && now == 0 ||
-		len(w.versions) > 0 && (now == 0 || !slices.Contains(w.versions, now))) {
+		len(w.versions) > 0 && !stat.GetRow().MatchesAny(w.versions)) {
 		return nil
 	}
 	return model.Errorf(model.CodePreconditionFailed, "read conditions",

@@ -109,7 +109,13 @@ func ReadAttributes(c *request.Call, req *model.PutRequest) (err error) {
 		}
 		req.Checksum = &sum
 	}
-	return c.ReadContent()
+	err = c.ReadContent()
+	for _, d := range c.Digests {
+		if d.Algorithm == "sha-256" {
+			req.Digests.SHA256 = d.Want // the body fails if it has another
+		}
+	}
+	return err
 }
 
 // readFileType returns the Content-Type to keep with a file. It refuses a multipart/form-data body, which

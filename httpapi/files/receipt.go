@@ -150,7 +150,7 @@ func (r *Receipt) Append(dst []byte) []byte {
 // that it can be sent back in If-Match as it is.
 func appendETagJSON(dst []byte, row *messages.FileRow) []byte {
 	dst = append(dst, '"', '\\')
-	dst = parse.AppendETag(dst, row.Version, row.Crc32C)
+	dst = parse.AppendETag(dst, row.VersionID(), row.Crc32C)
 	dst[len(dst)-1] = '\\'
 	return append(dst, '"', '"')
 }
@@ -183,7 +183,7 @@ func PutStatus(reply *messages.PutReply) int {
 func versionHeaders(c *request.Call, row *messages.FileRow) {
 	h := &c.HTTP.Response.Header
 	var buf [40]byte
-	h.SetCanonical(headerETag, parse.AppendETag(buf[:0], row.Version, row.Crc32C))
+	h.SetCanonical(headerETag, parse.AppendETag(buf[:0], row.VersionID(), row.Crc32C))
 	h.SetCanonical(headerVersion, strconv.AppendUint(buf[:0], row.Version, 10))
 }
 

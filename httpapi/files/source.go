@@ -53,7 +53,7 @@ func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) 
 	if err != nil {
 		return dst, err
 	}
-	if stat.Row.Version != f.Row.Version {
+	if stat.Row.VersionID() != f.Row.VersionID() {
 		return dst, ErrVersionGone
 	}
 	f.Row = stat.Row

@@ -13,7 +13,7 @@ import (
 )
 
 // AppendETag appends the entity tag of a version of a file, quotes included:
-// "<version, hexadecimal>-<crc32c of the content, 8 hexadecimal digits>".
+// "<version id, hexadecimal>-<crc32c of the content, 8 hexadecimal digits>".
 func AppendETag(dst []byte, version uint64, crc32c uint32) []byte {
 	dst = append(dst, '"')
 	dst = strconv.AppendUint(dst, version, 16)
@@ -35,7 +35,7 @@ type EntityTag struct {
 
 // is reports whether the tag names this version of a file.
 func (t EntityTag) is(row *messages.FileRow) bool {
-	return t.Ours && t.Version == row.Version && t.crc32c == row.Crc32C
+	return t.Ours && t.Version == row.VersionID() && t.crc32c == row.Crc32C
 }
 
 // TagList is a parsed If-Match, If-None-Match or If-Range field.

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"slices"
@@ -19,22 +18,11 @@ const (
 	fieldACL   = "x-amz-acl"
 	publicRead = "public-read"
 	allUsers   = "http://acs.amazonaws.com/groups/global/AllUsers"
-	// metaACL is publicRead for a bucket, publicMark for an object, or absent.
-	metaACL model.SystemKey = model.MetaACL
+	// metaACL is publicRead for a bucket, or absent.
+	metaACL model.SystemKey = model.MetaHidden + "acl"
 )
 
 var errOtherACL = s3err.New(http.StatusBadRequest, "AccessControlListNotSupported", "The bucket does not allow ACLs.")
-
-// publicMark returns the value of metaACL that makes the object at a path public. It names the path, so a copy or a
-// move through any interface is private.
-func publicMark(path string) string {
-	return fmt.Sprintf("%s:%.8x", publicRead, sha256.Sum256([]byte(path)))
-}
-
-func isPublic(path string, row *messages.FileRow) bool {
-	mark := metaACL.In(row.Meta)
-	return mark != "" && mark == publicMark(path)
-}
 
 // honorsACLs reports whether public-read has an effect in a bucket.
 func (b *record) honorsACLs() bool {
@@ -51,7 +39,7 @@ func (r *request) mayByACL(action string) error {
 		return s3err.AccessDenied
 	}
 	row, err := r.stat(r.object)
-	if err == nil && isPublic(r.path, row) || isNotFound(err) && listable {
+	if err == nil && row.Public || isNotFound(err) && listable {
 		return nil
 	}
 	if err != nil && s3err.From(err).Status >= http.StatusInternalServerError {
@@ -94,11 +82,8 @@ func (b *record) allowsPublicACL() error {
 	return nil
 }
 
-func (r *request) addACL(a *attributes) error {
-	public, err := r.requestedACL(r.record)
-	if public {
-		a.meta.Set(metaACL, publicMark(a.path))
-	}
+func (r *request) addACL(a *attributes) (err error) {
+	a.public, err = r.requestedACL(r.record)
 	return err
 }
 
@@ -199,7 +184,7 @@ func (r *request) getObjectACL() error {
 	if err != nil {
 		return err
 	}
-	return r.replyACL(r.record.honorsACLs() && isPublic(r.path, row))
+	return r.replyACL(r.record.honorsACLs() && row.Public)
 }
 
 func (r *request) putObjectACL() error {
@@ -208,11 +193,10 @@ func (r *request) putObjectACL() error {
 		return err
 	}
 	switch row, err := r.existing(r.object); {
-	case err != nil || public == isPublic(r.path, row):
+	case err != nil || public == row.Public:
 		return err
 	case public:
 		r.version = strconv.FormatUint(row.VersionID(), 10) // not an object that has replaced it meanwhile
-		return r.setAttribute(metaACL, publicMark(r.path))
 	}
-	return r.setAttribute(metaACL, "")
+	return r.amend(&messages.ChangeVersion{Action: messages.ChangeVersion_SET_ACL, Public: public})
 }

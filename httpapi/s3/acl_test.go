@@ -38,9 +38,7 @@ func TestACL_PublicReadGivesOnlyReadsOfThatObject(t *testing.T) {
 		s.want(forbidden, "", line, "")
 	}
 	s.want("", "writer", "PUT /pail/copy", "", "X-Amz-Copy-Source: pail/a")
-	s.store.rows["default/pail/moved"] = s.store.rows["default/pail/a"] // as the HTTP API moves or copies it
 	s.want(forbidden, "", "GET /pail/copy", "")
-	s.want(forbidden, "", "GET /pail/moved", "")
 
 	s.want("", "writer", "PUT /pail/copy?acl", s.want("", "writer", "GET /pail/a?acl", ""))
 	s.want("", "", "GET /pail/copy", "")

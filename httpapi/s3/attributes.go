@@ -14,20 +14,13 @@ import (
 
 // System attributes of an object.
 const (
-	// metaETag is the MD5 of the content, or of the MD5s of its parts, "-" and their number.
-	metaETag     model.SystemKey = model.MetaETag
-	metaChecksum model.SystemKey = model.MetaHidden + "checksum" // algorithm, ":", base64
 	metaRedirect model.SystemKey = model.MetaHidden + "redirect" // website redirect; stored but not served
 	metaTags     model.SystemKey = model.MetaTags                // as a query
 	metaUpload   model.SystemKey = multipart.MetaUpload
-	// metaDefaultSum is a part's additional checksum of checksum.Default, if its own has another algorithm.
-	metaDefaultSum model.SystemKey = model.MetaHidden + "crc64"
 )
 
 // contentKeys are the system attributes that describe the content of an object.
-var contentKeys = []model.SystemKey{
-	metaETag, metaChecksum, metaDefaultSum, metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums,
-}
+var contentKeys = []model.SystemKey{metaUpload, metaPartSize, metaPartSizes, metaPartExtents, metaPartSums}
 
 const (
 	fieldStorageClass = "x-amz-storage-class"
@@ -45,6 +38,7 @@ type attributes struct {
 	contentType string
 	meta        model.Meta
 	lock        model.Lock
+	public      bool
 }
 
 // attributes reads and validates the attributes of a new object, from headers or from the fields of a form.
@@ -79,7 +73,9 @@ func (r *request) attributes() (a *attributes, err error) {
 // request returns a write of an empty file with these attributes.
 func (a *attributes) request() (*model.PutRequest, error) {
 	meta, err := a.meta.Encode()
-	return &model.PutRequest{Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta, Lock: a.lock}, err
+	return &model.PutRequest{
+		Path: a.path, Tier: a.tier, ContentType: a.contentType, Meta: meta, Lock: a.lock, Public: a.public,
+	}, err
 }
 
 func (r *request) addRedirect(a *attributes) error {
@@ -130,7 +126,7 @@ func plainEncoding(value string) string {
 // etagOf returns the ETag of a file, in quotes. A file that was not stored through S3 has no MD5; the "-" tells clients
 // not to compare it with one.
 func etagOf(row *messages.FileRow) string {
-	if etag := metaETag.In(row.Meta); etag != "" {
+	if etag := row.Digests.ETag(); etag != "" {
 		return `"` + etag + `"`
 	}
 	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)

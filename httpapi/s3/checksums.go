@@ -31,9 +31,6 @@ func (s sum) kind() string {
 	return fullObject
 }
 
-// stored returns the value of metaChecksum.
-func (s sum) stored() string { return string(s.algorithm) + ":" + s.value }
-
 // MarshalXML writes an element such as ChecksumCRC32, or nothing if there is no value.
 func (s sum) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
 	if s.value == "" {
@@ -45,9 +42,9 @@ func (s sum) MarshalXML(e *xml.Encoder, start xml.StartElement) error {
 
 // storedSum returns the checksum of a file. A file that was not stored by S3 shows its CRC32C.
 func storedSum(row *messages.FileRow) sum {
-	name, value, _ := strings.Cut(metaChecksum.In(row.Meta), ":")
-	if algorithm, known := checksum.Parse(name); known { // it becomes part of a header's name, and a link may send any
-		return sum{algorithm, value}
+	// The algorithm becomes part of a header's name, and a link may send any.
+	if algorithm, known := checksum.Parse(row.Digests.GetChecksumAlgorithm()); known {
+		return sum{algorithm, row.Digests.Checksum}
 	}
 	return sum{checksum.CRC32C, base64.StdEncoding.EncodeToString(binary.BigEndian.AppendUint32(nil, row.Crc32C))}
 }

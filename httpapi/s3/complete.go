@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/md5"
 	"encoding/hex"
@@ -37,7 +38,7 @@ type completion struct {
 	upload *multipart.Upload
 	target string
 	named  []namedPart
-	etag   string // of the object, without quotes
+	md5    []byte // of the MD5s of the named parts
 	sent   sum    // of the object
 	kind   string // of that checksum, or ""
 	size   int64  // -1: not given
@@ -84,7 +85,7 @@ func (r *request) readCompletion() (c *completion, err error) {
 		sum, _ := hex.DecodeString(strings.Trim(*p.ETag, `"`)) // a malformed one matches no part
 		sums.Write(sum)
 	}
-	c.etag = fmt.Sprintf("%x-%d", sums.Sum(nil), len(in.Part))
+	c.md5 = sums.Sum(nil)
 	if text := r.field("x-amz-mp-object-size"); text != "" {
 		if c.size, err = strconv.ParseInt(text, 10, 64); err != nil {
 			return nil, s3err.InvalidRequest("Value for x-amz-mp-object-size header is invalid: '%s'", text)
@@ -103,7 +104,7 @@ func (r *request) readCompletion() (c *completion, err error) {
 }
 
 func (c *completion) verifyETag(made *messages.ListedFile) error {
-	if metaETag.In(made.Row.Meta) != c.etag {
+	if !bytes.Equal(made.Row.Digests.GetMd5(), c.md5) || partCount(made.Row) != len(c.named) {
 		return multipart.ErrNoUpload
 	}
 	return nil
@@ -112,7 +113,7 @@ func (c *completion) verifyETag(made *messages.ListedFile) error {
 // choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
 func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 	upload := c.upload.Record
-	if isPublic(c.target, upload) { // the bucket's settings may have changed since the upload began
+	if upload.Public { // the bucket's settings may have changed since the upload began
 		if err := c.record.allowsPublicACL(); err != nil {
 			return nil, err
 		}
@@ -134,8 +135,8 @@ func (c *completion) choose(file *messages.FileAttributes, stored multipart.Part
 	for _, key := range []model.SystemKey{metaAlgorithm, metaFull, metaLockMode, metaLockUntil, metaLegalHold} {
 		meta.Set(key, "")
 	}
-	if meta.Set(metaETag, c.etag); whole.value != "" {
-		meta.Set(metaChecksum, whole.stored())
+	file.Digests = &messages.Digests{
+		Md5: c.md5, Parts: uint32(len(c.named)), ChecksumAlgorithm: string(whole.algorithm), Checksum: whole.value,
 	}
 	if file.Meta, err = meta.Encode(); err != nil {
 		return nil, err
@@ -177,7 +178,7 @@ func (c *completion) chooseParts(
 		last = *p.PartNumber
 		part := byName[multipart.PartName(last)]
 		row := part.GetRow()
-		if row == nil || strings.Trim(*p.ETag, `"`) != metaETag.In(row.Meta) {
+		if row == nil || strings.Trim(*p.ETag, `"`) != row.Digests.ETag() {
 			return nil, nil, c.errPart(&p)
 		}
 		if err := c.checkPartSum(&p, upload, row); err != nil {
@@ -229,7 +230,7 @@ func (c *completion) wholeSum(upload *messages.FileRow, chosen []*messages.FileR
 	for i, row := range chosen {
 		stored := storedSum(row)
 		if stored.algorithm != whole.algorithm {
-			stored.value = metaDefaultSum.In(row.Meta)
+			stored.value = row.Digests.GetCrc64()
 		}
 		if parts[i] = (checksum.Part{Sum: stored.value, Size: row.SizeBytes}); stored.value == "" {
 			return sum{}, nil // the part was not stored through S3

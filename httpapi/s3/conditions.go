@@ -71,7 +71,7 @@ func (r *request) addConditions(req *model.PutRequest) error {
 	case noneMatch != "" && matchesETag(noneMatch, row):
 		return errCondition("If-None-Match")
 	default:
-		req.IfMatch, req.Versions = true, []uint64{row.Version}
+		req.IfMatch, req.Versions = true, []uint64{row.VersionID()}
 	}
 	return nil
 }

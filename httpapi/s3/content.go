@@ -3,9 +3,6 @@ package s3
 import (
 	"cmp"
 	"crypto/md5"
-	"crypto/sha512"
-	"encoding/base64"
-	"encoding/hex"
 	"hash"
 	"io"
 	"net/http"
@@ -186,22 +183,19 @@ func (c *content) verify() error {
 	return nil
 }
 
-// late returns the system attributes that are known once the body was read.
-func (c *content) late() map[string]string {
-	raw := make([]byte, 0, sha512.Size)
-	text := hex.AppendEncode(make([]byte, 0, 160), c.md5.Sum(raw))
-	if c.hash != nil { // as sum.stored, in the same allocation
-		text = base64.StdEncoding.AppendEncode(append(append(text, c.sent.algorithm...), ':'), c.hash.Sum(raw))
-	}
-	both := string(text)
-	meta := map[string]string{string(metaETag): both[:2*md5.Size]}
+// late returns the digests of a body that was read.
+func (c *content) late() model.Digests {
+	d := model.Digests{MD5: c.md5.Sum(nil)}
 	if c.hash != nil {
-		meta[string(metaChecksum)] = both[2*md5.Size:]
+		d.ChecksumAlgorithm, d.Checksum = string(c.sent.algorithm), checksum.Encode(c.hash)
+	}
+	if c.sent.algorithm == checksum.SHA256 {
+		d.SHA256 = c.hash.Sum(nil)
 	}
 	if c.extra != nil {
-		meta[string(metaDefaultSum)] = checksum.Encode(c.extra)
+		d.CRC64 = checksum.Encode(c.extra)
 	}
-	return meta
+	return d
 }
 
 // failure returns the client's fault if the body had one, and err otherwise.

@@ -109,7 +109,7 @@ func (c *copying) copy() (*messages.FileRow, error) {
 		case req.MustNotExist || req.IfMatch: // only an ordinary copy checks conditions when it is applied
 		case !row.Old():
 			return c.change(row, req)
-		case same && a.meta.System[metaACL] == metaACL.In(row.Meta) && a.lock == model.Lock{}:
+		case same && !a.public && a.lock == model.Lock{}:
 			// While versioning is suspended a restore is rejected, and S3 wants an ordinary copy.
 			if restored, err := c.restore(row); model.CodeOf(err) != model.CodeConflict {
 				return restored, err
@@ -150,7 +150,8 @@ func (c *copying) copyContent(
 	if c.source.path == req.Path && c.source.version == "" { // it must not undo a write that came in between
 		req.Source, req.SourceVersion = req.Path, row.Version
 	}
-	if metaETag.In(row.Meta) != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
+	if row.Digests.ETag() != "" && partCount(row) == 0 && algorithm == storedSum(row).algorithm {
+		req.Digests = row.Digests.Request()
 		return c.put(req)
 	}
 	for _, key := range contentKeys {
@@ -169,6 +170,7 @@ func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*message
 		File: &messages.FileAttributes{
 			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
 			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Lock: messages.LockOf(req.Lock),
+			Digests: row.Digests, Public: req.Public,
 		},
 	})
 }
@@ -183,7 +185,7 @@ func (c *copying) restore(row *messages.FileRow) (*messages.FileRow, error) {
 	}
 	return &messages.FileRow{
 		Version: result.Version, Versioned: result.Versioned, ModifiedUnixMs: result.ModifiedUnixMs, Crc32C: row.Crc32C,
-		Meta: row.Meta,
+		Digests: row.Digests,
 	}, nil
 }
 

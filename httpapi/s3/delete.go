@@ -87,7 +87,7 @@ func (r *request) removeAt(path string, d deletion) (*messages.CommandResult, er
 		case err != nil:
 			return nil, err
 		}
-		cond.Versions, id = []uint64{row.Version}, row.VersionID()
+		cond.Versions, id = []uint64{row.VersionID()}, row.VersionID()
 	}
 	if d.VersionId == "" {
 		return r.Store.Delete(r.ctx, r.Tenant, path, cond)

@@ -63,11 +63,7 @@ func addLayout(meta map[string]string, parts []*messages.FileRow, withSums bool)
 }
 
 // partCount returns the number of parts of an object; 0 if it was stored as a whole.
-func partCount(row *messages.FileRow) int {
-	_, count, _ := strings.Cut(metaETag.In(row.Meta), "-")
-	n, _ := strconv.Atoi(count) // 0 without a count
-	return min(max(n, 0), maxParts)
-}
+func partCount(row *messages.FileRow) int { return int(row.Digests.GetParts()) }
 
 // partSizes returns the size of each part of an object. An object that was stored as a whole has one part.
 func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {

@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"testing"
 
@@ -33,7 +32,7 @@ func TestTheSizesOfPartsAreFoundAgain(t *testing.T) {
 		{metaPartSizes, 800, anySize},
 		{metaPartExtents, maxParts, anySize},
 	} {
-		object := &messages.FileRow{Meta: map[string]string{string(metaETag): fmt.Sprint("0-", test.parts)}}
+		object := &messages.FileRow{Meta: map[string]string{}, Digests: &messages.Digests{Parts: uint32(test.parts)}}
 		var parts []*messages.FileRow
 		var want []uint64
 		for i := range test.parts {
@@ -59,10 +58,12 @@ func TestLayout_ThatALinkHasForgedNamesNoBytesOutsideOfTheObject(t *testing.T) {
 	for key, value := range map[model.SystemKey]string{
 		metaPartSize: "18446744073709551615", metaPartSizes: pack([]uint64{1 << 63, 1 << 63, 10}),
 	} {
-		row := &messages.FileRow{SizeBytes: 10, Meta: map[string]string{string(metaETag): "0-3", string(key): value}}
+		row := &messages.FileRow{
+			SizeBytes: 10, Digests: &messages.Digests{Parts: 3}, Meta: map[string]string{string(key): value},
+		}
 		_, err := new(request).partSizes(row)
 		assert.Error(t, err, key)
 	}
-	forged := &messages.FileRow{Meta: map[string]string{string(metaChecksum): "a><b:c"}}
+	forged := &messages.FileRow{Digests: &messages.Digests{ChecksumAlgorithm: "a><b", Checksum: "c"}}
 	assert.Equal(t, storedSum(&messages.FileRow{}), storedSum(forged))
 }

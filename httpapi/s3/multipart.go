@@ -192,7 +192,7 @@ func (r *request) putPart(u *multipart.Upload, number int, c *content) (*message
 
 // partSum returns the checksum of a part, if its client sent or announced one.
 func partSum(part *messages.FileRow) sum {
-	if metaChecksum.In(part.Meta) == "" {
+	if part.Digests.GetChecksum() == "" {
 		return sum{}
 	}
 	return storedSum(part)

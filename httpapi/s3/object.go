@@ -156,19 +156,22 @@ func (r *request) compose(m *messages.ComposeFile) (*messages.FileRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := m.File
-	return &messages.FileRow{
-		Version: result.Version, SizeBytes: f.SizeBytes, Crc32C: f.Crc32C, Tier: f.Tier, TierAsked: f.TierAsked,
-		ModifiedUnixMs: result.ModifiedUnixMs, ContentType: f.ContentType, Meta: f.Meta, Versioned: result.Versioned,
-	}, nil
+	row := &messages.FileRow{Version: result.Version, ModifiedUnixMs: result.ModifiedUnixMs,
+		Versioned: result.Versioned}
+	row.SetAttributes(m.File)
+	return row, nil
 }
 
-// setAttribute changes one system attribute of the request's object, which must exist. Its version and time stay.
+// setAttribute changes one system attribute of the request's object.
 func (r *request) setAttribute(key model.SystemKey, value string) error {
-	change := &messages.ChangeVersion{
-		Tenant: r.Tenant, Path: r.path, Action: messages.ChangeVersion_SET_META,
-		MetaName: string(key), MetaValue: value,
-	}
+	return r.amend(&messages.ChangeVersion{
+		Action: messages.ChangeVersion_SET_META, MetaName: string(key), MetaValue: value,
+	})
+}
+
+// amend changes the request's object, which must exist. Its version and time stay.
+func (r *request) amend(change *messages.ChangeVersion) error {
+	change.Tenant, change.Path = r.Tenant, r.path
 	if r.version != "" {
 		change.VersionId = r.row.VersionID()
 	}

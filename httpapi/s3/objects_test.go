@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/messages"
 )
 
 func TestGet_ReleasesItsContent(t *testing.T) {
@@ -93,9 +94,11 @@ func TestParseRange(t *testing.T) {
 }
 
 func TestCopy_SharesItsSourceUnlessThatKeepsChanging(t *testing.T) {
-	for etag, needsDigest := range map[string]bool{"abc": false, "abc-2": true, "": true} {
+	for etag, needsDigest := range map[*messages.Digests]bool{
+		{Md5: []byte{1}}: false, {Md5: []byte{1}, Parts: 2}: true, nil: true,
+	} {
 		s, shared := newSite(t), 0
-		s.store.rows["default/pail/open/a"].Meta[string(metaETag)] = etag
+		s.store.rows["default/pail/open/a"].Digests = etag
 		s.store.beforePut = func(req *model.PutRequest) error {
 			assert.Equal(t, needsDigest, req.Digest != nil, "ETag %q", etag)
 			if req.CopyOf == nil && req.Source == "" {

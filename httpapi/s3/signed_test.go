@@ -86,7 +86,7 @@ func TestForm_UsesOnlyItsOwnFields(t *testing.T) {
 	require.Equal(t, map[string]string{"team": "blue"}, meta.User)
 	require.Equal(t, [...]string{model.CacheControl: "no-cache", model.Expires: ""}, meta.Headers)
 	require.Zero(t, row.TierAsked)
-	require.Empty(t, meta.System[metaACL])
+	require.False(t, row.Public)
 	for _, name := range []string{"x-amz-meta-:expires", "x-amz-meta-/acl", "x-amz-meta-a b"} {
 		body, header = signedForm(map[string]string{"key": "b", name: "1"})
 		s.want("InvalidArgument", "", "POST /pail", body, header)

@@ -45,12 +45,13 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 	}
 	s.writes++
 	row := &messages.FileRow{
-		Version: s.writes, Meta: req.Meta, ModifiedUnixMs: int64(s.writes) * 1000, SizeBytes: uint64(size),
-		TierAsked: uint32(req.Tier), ContentType: req.ContentType,
+		Version: s.writes, Meta: map[string]string{}, ModifiedUnixMs: int64(s.writes) * 1000, SizeBytes: uint64(size),
+		TierAsked: uint32(req.Tier), ContentType: req.ContentType, Public: req.Public,
+		Digests: messages.DigestsOf(req.Digests),
 	}
+	maps.Copy(row.Meta, req.Meta)
 	if req.Late != nil {
-		row.Meta = req.Late()
-		maps.Copy(row.Meta, req.Meta)
+		row.Digests = messages.DigestsOf(req.Late())
 	}
 	s.rows[req.Tenant+req.Path] = row
 	return &messages.PutReply{Row: row}, nil
@@ -119,6 +120,8 @@ func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (
 	s.change = m
 	if s.writes++; m.Action == messages.ChangeVersion_SET_META {
 		s.rows[m.Tenant+m.Path].Meta[m.MetaName] = m.MetaValue
+	} else if m.Action == messages.ChangeVersion_SET_ACL {
+		s.rows[m.Tenant+m.Path].Public = m.Public
 	}
 	return &messages.CommandResult{}, nil
 }
@@ -126,7 +129,8 @@ func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (
 func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	s.composed = m
 	s.writes++
-	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes, Meta: m.File.Meta}
+	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes}
+	s.rows[m.File.Tenant+m.File.Path].SetAttributes(m.File)
 	return &messages.CommandResult{Version: s.writes}, nil
 }
 

@@ -123,7 +123,20 @@ func (m *completion) choose(
 	}
 	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
 	file.Conditions = m.cond.Message()
+	file.Digests = messages.DigestsOf(model.Digests{SHA256: m.sha256, PartsSHA256: hashOfHashes(parts[:n])})
 	return parts[:n], err
+}
+
+// hashOfHashes returns the SHA-256 of the SHA-256s of the parts, or nil if one has none.
+func hashOfHashes(parts multipart.Parts) []byte {
+	sum := sha256.New()
+	for _, p := range parts {
+		if len(p.Row.Digests.GetSha256()) == 0 {
+			return nil
+		}
+		sum.Write(p.Row.Digests.Sha256)
+	}
+	return sum.Sum(nil)
 }
 
 func errPartMissing(number int, why string) error {

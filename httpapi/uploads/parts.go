@@ -2,7 +2,6 @@ package uploads
 
 import (
 	"cmp"
-	"encoding/hex"
 	"strconv"
 
 	"tiercel/cluster/model"
@@ -51,12 +50,7 @@ func readPart(c *request.Call) (u *multipart.Upload, name string, req *model.Put
 		return nil, "", nil, parse.BadHeader("a part has only checksums; tier, encoding and metadata belong to " +
 			"POST /uploads, conditions to POST /uploads/{id}/complete")
 	}
-	req = &model.PutRequest{Size: sent.Size, Checksum: sent.Checksum}
-	for _, d := range c.Digests {
-		if d.Algorithm == "sha-256" {
-			req.Meta = map[string]string{metaSHA256: hex.EncodeToString(d.Want)}
-		}
-	}
+	req = &model.PutRequest{Size: sent.Size, Checksum: sent.Checksum, Digests: sent.Digests}
 	u, err = findUpload(c)
 	return u, multipart.PartName(int32(number)), req, err
 }

@@ -29,8 +29,6 @@ const (
 	uploadMark = "up"
 	// metaTarget is the entry of a record that has the path of the file.
 	metaTarget = model.MetaTarget
-	// metaSHA256 is the entry of a part that has its verified digest.
-	metaSHA256 = model.MetaHidden + "sha256"
 	// uploadsPerPage is small because the parts of each listed upload are summed up.
 	uploadsPerPage = 50
 )
@@ -66,7 +64,7 @@ func describePart(at string, row *messages.FileRow) api.UploadPart {
 	number, _ := strconv.Atoi(path.Base(at)) // only PutPart names these files
 	return api.UploadPart{
 		Number: number, SizeBytes: int64(row.SizeBytes), ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
-		SHA256: row.Meta[metaSHA256],
+		SHA256: hex.EncodeToString(row.Digests.GetSha256()),
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"io"
 	"slices"
 
+	"github.com/cespare/xxhash/v2"
+
 	"tiercel/cluster/model"
 	"tiercel/internal/credit"
 	"tiercel/messages"
@@ -66,6 +68,7 @@ type item struct {
 
 	contentType, key string
 	meta             map[string]string
+	sha256           []byte
 }
 
 type groupOutcome struct {
@@ -206,7 +209,7 @@ func (b *batching) fill(it *model.BatchItem) (err error) {
 	}
 	b.group.items = append(b.group.items, item{
 		path: it.Path, tier: it.Tier, from: from, to: to,
-		contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta,
+		contentType: it.ContentType, key: it.IdempotencyKey, meta: it.Meta, sha256: it.SHA256,
 	})
 	return nil
 }
@@ -284,6 +287,10 @@ func (g *group) puts(tenant string) []*messages.Put {
 		file.Tenant, file.Path, file.TierAsked = tenant, it.path, uint32(it.tier)
 		file.SizeBytes, file.Crc32C = uint64(len(body)), crc32.Checksum(body, castagnoli)
 		file.ContentType, file.Meta, put.IdempotencyKey = it.contentType, it.meta, it.key
+		file.Digests = messages.DigestsOf(model.Digests{SHA256: it.sha256})
+		if it.key != "" {
+			file.Fingerprint = xxhash.Sum64(body)
+		}
 		put.Body, put.File = body, file
 		out = append(out, put)
 	}

@@ -19,6 +19,7 @@ func (b *batching) putAlone(it *model.BatchItem, body io.Reader) error {
 	reply, err := b.client.put(b.ctx, &model.PutRequest{
 		Tenant: b.req.Tenant, Path: it.Path, Tier: it.Tier, Size: it.Size, Body: watched,
 		ContentType: it.ContentType, Meta: it.Meta, IdempotencyKey: it.IdempotencyKey,
+		Digests: model.Digests{SHA256: it.SHA256},
 	}, 0, b.from)
 	if watched.err != nil {
 		return bodyError(watched.err)

@@ -40,7 +40,7 @@ func (c *Client) reader(
 		return nil, err
 	}
 	return &extentReader{
-		ctx: ctx, client: c, tenant: tenant, path: path, version: row.Version, id: row.VersionID(), extents: extents,
+		ctx: ctx, client: c, tenant: tenant, path: path, id: row.VersionID(), extents: extents,
 		at: from, left: length, pins: true,
 	}, nil
 }
@@ -50,7 +50,7 @@ type extentReader struct {
 	ctx          context.Context
 	client       *Client
 	tenant, path string
-	version, id  uint64
+	id           uint64
 	extents      []*messages.Extent // all
 	content      io.ReadCloser      // of these extents; nil: not open
 	at           uint64             // offset in the file
@@ -66,7 +66,7 @@ func (r *extentReader) Read(p []byte) (int, error) {
 	}
 	n, err := r.read(p)
 	if model.CodeOf(err) == model.CodeNotFound {
-		// The volume was dropped: its content was moved, in the same extents.
+		// The volume was dropped: compaction or a change of tier has moved its content.
 		if err = r.resolve(); err == nil {
 			n, err = r.read(p)
 			if model.CodeOf(err) == model.CodeNotFound {
@@ -133,18 +133,13 @@ func (r *extentReader) resolve() error {
 	if err != nil {
 		return err
 	}
-	if s.Row.Version != r.version {
+	if s.Row.VersionID() != r.id {
 		return model.Errorf(model.CodeConflict, "copy", "%s was replaced while it was read; try again", r.path).
 			With(model.DetailReason, "source_changed")
 	}
 	extents, err := r.client.Extents(r.ctx, r.tenant, r.path, s.Row)
-	switch {
-	case err != nil:
-		return err
-	case len(extents) != len(r.extents):
-		return model.Errorf(model.CodeInternal, "copy",
-			"version %d of %s has %d extents in place of %d", r.version, r.path, len(extents), len(r.extents))
+	if err == nil {
+		r.extents = extents
 	}
-	r.extents = extents
-	return nil
+	return err
 }

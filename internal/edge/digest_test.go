@@ -2,8 +2,10 @@ package edge_test
 
 import (
 	"crypto/md5"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"testing"
 	"testing/iotest"
@@ -19,10 +21,10 @@ func TestClient_TheDigestOfTheWholeBodyIsStoredWithIt(t *testing.T) {
 		body := content(size)
 		req := put("/models/a", body)
 		req.Digest = md5.New()
-		req.Late = func() map[string]string { return map[string]string{"md5": fmt.Sprintf("%x", req.Digest.Sum(nil))} }
+		req.Late = func() model.Digests { return model.Digests{MD5: req.Digest.Sum(nil)} }
 		r, err := n.Put(t.Context(), req)
 		require.NoError(t, err)
-		require.Equal(t, fmt.Sprintf("%x", md5.Sum(body)), r.Row.Meta["md5"], "%d bytes", size)
+		require.Equal(t, fmt.Sprintf("%x", md5.Sum(body)), r.Row.Digests.ETag(), "%d bytes", size)
 	}
 }
 
@@ -44,5 +46,16 @@ func TestClient_AnErrorBehindTheLastByteOfABodyIsSeen(t *testing.T) {
 		req.Body = io.MultiReader(req.Body, &framing{}, iotest.ErrReader(errors.New("bad trailer")))
 		_, err := n.Put(t.Context(), req)
 		require.ErrorContains(t, err, "bad trailer", "%d bytes were stored unverified", size)
+	}
+}
+
+func TestClient_AKeyIsNoRepeatForOtherContentWithTheSameCRC(t *testing.T) {
+	n, _ := start(t, t.TempDir(), 0)
+	for i, text := range []string{"older", "older", "newer"} {
+		crc := crc32.Checksum([]byte(text), crc32.MakeTable(crc32.Castagnoli))
+		req := put("/models/a", binary.LittleEndian.AppendUint32([]byte(text), crc))
+		req.IdempotencyKey = "key"
+		_, err := n.Put(t.Context(), req)
+		require.Equal(t, []string{"", "", "key_reused"}[i], model.ReasonOf(err))
 	}
 }

@@ -7,8 +7,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
@@ -54,6 +55,7 @@ func (c *Client) put(
 	}
 	p := &putting{client: c, req: req, from: from, file: attributes(req, modified)}
 	p.file.SizeBytes = uint64(max(0, req.Size)) // as declared, so that an upload can reserve room
+	p.fingerprint.Reset()
 	if req.CopyOf != nil {
 		if source := c.shareable(ctx, req); source != nil {
 			return p.share(ctx, source)
@@ -70,6 +72,7 @@ func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes 
 	f := &messages.FileAttributes{
 		Tenant: req.Tenant, Path: req.Path, Tier: uint32(req.Placed), TierAsked: uint32(req.Tier),
 		ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified, Lock: messages.LockOf(req.Lock),
+		Digests: messages.DigestsOf(req.Digests), Public: req.Public, ReplayOf: req.ReplayOf,
 	}
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{
@@ -92,6 +95,8 @@ type putting struct {
 	buf    *buffer
 	crc    uint32
 	size   int64
+
+	fingerprint xxhash.Digest // only with an idempotency key
 
 	turns   *backlog.Upload // nil for a small body
 	granted int             // the class of the part that turns has granted
@@ -146,6 +151,9 @@ func (p *putting) read(ctx context.Context) (err error) {
 		p.buf.data = p.buf.data[:at+n]
 		p.crc = crc32.Update(p.crc, castagnoli, p.buf.data[at:])
 		p.size += int64(n)
+		if p.req.IdempotencyKey != "" {
+			_, _ = p.fingerprint.Write(p.buf.data[at:]) // it never fails
+		}
 		switch {
 		case p.req.Size >= 0 && p.size > p.req.Size:
 			return model.Errorf(model.CodeInvalidArgument, "read body",
@@ -205,8 +213,10 @@ func bodyError(err error) error {
 func (p *putting) describe() {
 	p.file.SizeBytes, p.file.Crc32C = uint64(p.size), p.crc
 	if p.req.Late != nil {
-		p.file.Meta = p.req.Late()
-		maps.Copy(p.file.Meta, p.req.Meta)
+		p.file.Digests = messages.DigestsOf(p.req.Late())
+	}
+	if p.req.IdempotencyKey != "" {
+		p.file.Fingerprint = p.fingerprint.Sum64()
 	}
 }
 
@@ -264,7 +274,7 @@ func (c *Client) complete(ctx context.Context, tenant, path string, reply *messa
 	reply.Row.Extents, reply.Volumes = nil, nil // where this request's content went, to which nothing refers
 	s, err := c.Stat(ctx, tenant, path, true)
 	switch {
-	case err == nil && s.Row.Version == reply.Result.Version:
+	case err == nil && s.Row.VersionID() == reply.Result.Version:
 		reply.Row, reply.Volumes = s.Row, s.Volumes
 	case err == nil && !s.Unchecked || model.CodeOf(err) == model.CodeNotFound:
 		reply.Placement = "replaced"

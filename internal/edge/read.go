@@ -110,7 +110,7 @@ func rewrite(tenant, path string, row *messages.FileRow, tier model.Tier) *model
 	sum := row.Crc32C
 	return &model.PutRequest{
 		Tenant: tenant, Path: path, Tier: tier, ContentType: row.ContentType, Meta: row.Meta,
-		Size: int64(row.SizeBytes), Checksum: &sum,
+		Size: int64(row.SizeBytes), Checksum: &sum, Digests: row.Digests.Request(),
 	}
 }
 

@@ -90,10 +90,10 @@ func TestPut_ThatSharesRecordsStillComputesItsDigest(t *testing.T) {
 	r, digest := newShareRig(), sha256.New()
 	_, err := r.edge.Put(t.Context(), &model.PutRequest{
 		Tenant: "default", Path: "/b", Size: 300, Body: bytes.NewReader(r.whole), CopyOf: &model.Source{Path: "/a"},
-		Digest: digest, Late: func() map[string]string { return map[string]string{"sum": string(digest.Sum(nil))} },
+		Digest: digest, Late: func() model.Digests { return model.Digests{SHA256: digest.Sum(nil)} },
 	})
 	require.NoError(t, err)
 	require.NotNil(t, r.put.Shares)
 	want := sha256.Sum256(r.whole)
-	assert.Equal(t, string(want[:]), r.put.File.Meta["sum"])
+	assert.Equal(t, want[:], r.put.File.Digests.Sha256)
 }

@@ -18,6 +18,10 @@ func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
 	e.MovedStamp = sent.MovedStamp
 	e.Row.ContentType = model.DecodeContentType(e.Row.ContentType)
 	e.Row.ModifiedUnixMs = min(max(e.Row.ModifiedUnixMs, 0), lastUnixMs)
+	e.Row.Digests = messages.DigestsOf(e.Row.Digests.Request()) // without unknown fields
+	if !e.Row.Digests.Valid() {
+		e.Row.Digests = nil
+	}
 	e.Row.Meta, err = model.ImportMeta(e.Row.Meta)
 	return e, err
 }

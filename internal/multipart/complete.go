@@ -80,7 +80,7 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 	tier, asked := Tiers(u.Record)
 	file := &messages.FileAttributes{
 		Path: c.Path, Tier: uint32(tier), TierAsked: uint32(asked), ContentType: u.Record.ContentType,
-		Meta: map[string]string{MetaUpload: c.ID},
+		Meta: map[string]string{MetaUpload: c.ID}, Public: u.Record.Public,
 	}
 	maps.Copy(file.Meta, u.Record.Meta)
 	for _, name := range []string{model.MetaTarget, model.MetaBucket, model.MetaKey, MetaTier, MetaAsked} {

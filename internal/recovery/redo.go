@@ -220,7 +220,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	req := &model.PutRequest{
 		Tenant: f.Tenant, Path: f.Path, Tier: model.Tier(f.Row.TierAsked), ContentType: f.Row.ContentType,
 		Meta: f.Row.Meta, MustNotExist: true, Size: int64(f.Row.SizeBytes), Checksum: &f.Row.Crc32C,
-		Lock: f.Row.Lock.Request(),
+		Lock: f.Row.Lock.Request(), Digests: f.Row.Digests.Request(), ReplayOf: f.Row.WriteID(),
+		Public: f.Row.Public && (now == nil || now.Public), // its owner may have made the path private since
 	}
 	count := &r.done.Created
 	again, err := r.unlessStagingEnded(ctx, f, r.gap.Store(f.Row, now, sure))
@@ -232,22 +233,20 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 			r.noteRecord(f, now)
 			return nil
 		}
-		if again == archive.Leave {
-			req.SameContent, req.Placed = true, model.Tier(now.GetTier())
-		} else {
+		if again != archive.Leave {
 			again = archive.Aside // a release is never assembled file by file
 		}
 	}
 	switch again {
 	case archive.Leave:
-		if !archive.Identical(now, f.Row.SizeBytes, f.Row.Crc32C) {
+		if !archive.Identical(now, f.Row) {
 			return nil
 		}
 		if there, err := r.readable(ctx, f, now); err != nil || there {
 			return err
 		}
 		req.Tier, req.ContentType, req.Meta = model.Tier(now.TierAsked), now.ContentType, now.Meta
-		req.Lock = now.Lock.Request()
+		req.SameContent, req.Placed, req.Lock = true, model.Tier(now.Tier), model.Lock{} // the version stays as it is
 		req.MustNotExist, req.IfMatch, req.Versions = false, true, []uint64{now.Version}
 		count = &r.done.Refilled
 	case archive.Replace:
@@ -256,7 +255,7 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	case archive.Aside:
 		was := release.UserPath(f.Path)
 		req.Path = archive.LostPath(r.generation, was, r.part.From, f.Row.Version, 0)
-		req.Meta = archive.LostMeta(was, 0)
+		req.Meta, req.Public = archive.LostMeta(was, 0), false
 		count = &r.done.Aside
 		if there, err := r.now(ctx, f.Tenant, req.Path); err != nil || there != nil {
 			return err // an earlier call has stored it

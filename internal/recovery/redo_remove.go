@@ -17,7 +17,7 @@ import (
 	"tiercel/messages"
 )
 
-// content identifies files with the same bytes.
+// content groups the files that may have the same bytes.
 type content struct {
 	tenant string
 	size   uint64
@@ -33,10 +33,11 @@ func contentOf(tenant string, row *messages.FileRow) content {
 func (r *redoing) remove(ctx context.Context) error {
 	r.failed = nil
 	r.named = nil
-	away := make(map[content]*messages.LostFile)
+	away := make(map[content][]*messages.LostFile)
 	for _, f := range r.part.Away {
 		if f.Row.Version >= r.gap.Common { // older files are here only because their content was moved
-			away[contentOf(f.Tenant, f.Row)] = f
+			key := contentOf(f.Tenant, f.Row)
+			away[key] = append(away[key], f)
 		}
 	}
 	// After the first delete it is not certain any more that a free path was always free (Gap.RemovedAt). So the first
@@ -77,7 +78,7 @@ func (r *redoing) remove(ctx context.Context) error {
 
 // removeAll checks the files of all tenants, and returns the tenants' limits.
 func (r *redoing) removeAll(
-	ctx context.Context, away map[content]*messages.LostFile,
+	ctx context.Context, away map[content][]*messages.LostFile,
 ) (map[string]*messages.QuotaInfo, error) {
 	limits := make(map[string]*messages.QuotaInfo)
 	for after, more := "", true; more; more = after != "" {
@@ -149,7 +150,7 @@ func (r *redoing) writeNamed() error {
 }
 
 // removeOf checks all files of a tenant.
-func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]*messages.LostFile) error {
+func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content][]*messages.LostFile) error {
 	for after, more := "", true; more; more = after != "" {
 		page, err := r.cluster.List(ctx, &messages.List{
 			Header: &messages.Header{CheckedOnly: true}, Tenant: tenant, After: after, Limit: model.MaxListLimit,
@@ -183,12 +184,11 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a
 // file without content on this node, which may be the same file under another name.
-func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) error {
-	if slices.ContainsFunc(r.waiting,
-		func(w *messages.FileRow) bool { return archive.Identical(f.Row, w.SizeBytes, w.Crc32C) }) {
+func (r *redoing) removeOne(ctx context.Context, f *messages.LostFile, similar []*messages.LostFile) error {
+	if slices.ContainsFunc(r.waiting, func(w *messages.FileRow) bool { return !messages.Differ(f.Row, w) }) {
 		return nil
 	}
-	if renamed != nil {
+	for _, renamed := range candidates(f.Row, similar) {
 		moved, err := r.moveAgain(ctx, f, renamed)
 		if err != nil || !moved {
 			return err
@@ -208,6 +208,20 @@ func (r *redoing) removeOne(ctx context.Context, f, renamed *messages.LostFile) 
 	return unlessLinked(err)
 }
 
+// candidates returns the similar files that a row may have been renamed to: those with its records, or else all,
+// because compaction may have moved the records.
+func candidates(row *messages.FileRow, similar []*messages.LostFile) (found []*messages.LostFile) {
+	for _, f := range similar {
+		if sameRecords(row, f.Row) {
+			found = append(found, f)
+		}
+	}
+	if found == nil {
+		return similar
+	}
+	return found
+}
+
 // unlessLinked returns nil if a change was refused because only a link may make it: in its target, or in one of its
 // uploads. The link brings it back.
 func unlessLinked(err error) error {
@@ -220,11 +234,14 @@ func unlessLinked(err error) error {
 
 // moveAgain stores the content of a file under its new name, and reports whether the old name can be deleted.
 func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) (bool, error) {
+	if r.copied[renamed] {
+		return true, nil
+	}
 	there, err := r.now(ctx, renamed.Tenant, renamed.Path)
 	if err != nil {
 		return false, err
 	}
-	if r.copied[renamed] || r.gap.Store(renamed.Row, there, r.isCommitted(renamed)) == archive.Leave {
+	if r.gap.Store(renamed.Row, there, r.isCommitted(renamed)) == archive.Leave {
 		return true, nil
 	}
 	now, err := r.now(ctx, f.Tenant, f.Path)
@@ -238,7 +255,8 @@ func (r *redoing) moveAgain(ctx context.Context, f, renamed *messages.LostFile) 
 			}
 			return r.copied[renamed], nil
 		}
-		r.addNamed(f, fmt.Sprintf("it was deleted, but %s had the same content, which is on no node", renamed.Path))
+		r.addNamed(f,
+			fmt.Sprintf("it was deleted, but %s may have had the same content, which is on no node", renamed.Path))
 		return false, nil
 	}
 	waiting := len(r.waiting)

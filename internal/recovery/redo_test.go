@@ -68,7 +68,9 @@ func (c *playedCluster) Put(_ context.Context, req *model.PutRequest) (*messages
 		return nil, model.Errorf(model.CodeQuotaExceeded, "put", "%s does not fit", req.Path)
 	}
 	c.room--
-	c.files[req.Path] = &messages.FileRow{Version: 200, SizeBytes: uint64(req.Size), Crc32C: *req.Checksum}
+	c.files[req.Path] = &messages.FileRow{
+		Version: 200, SizeBytes: uint64(req.Size), Crc32C: *req.Checksum, ReplayOf: req.ReplayOf,
+	}
 	return &messages.PutReply{}, nil
 }
 
@@ -172,4 +174,30 @@ func TestRedo_AnAnswerWithoutAMasterDecidesNothing(t *testing.T) {
 	done, err := Redo(t.Context(), c, fs)
 	require.NoError(t, err)
 	assert.Equal(t, []Redone{{Created: 1}}, done)
+}
+
+func TestRedo_ReplacesOtherContentWithTheSameCRC(t *testing.T) {
+	c := &playedCluster{files: map[string]*messages.FileRow{"/new": {Version: 50, SizeBytes: 3, Crc32C: 7}}, room: 9}
+	for _, want := range []Redone{{Replaced: 1}, {}} { // the second node has kept the same write
+		done, err := Redo(t.Context(), c, keptNew(t))
+		require.NoError(t, err)
+		assert.Equal(t, []Redone{want}, done)
+	}
+}
+
+func TestRedo_RenamesEachOfSeveralFilesWithTheSameCRC(t *testing.T) {
+	c, fs := &playedCluster{files: map[string]*messages.FileRow{}, room: 9}, keptNew(t)
+	part, err := readLostPart(fs, keptPrefix+"1-100")
+	require.NoError(t, err)
+	for i, name := range []string{"/a", "/b"} {
+		records := []*messages.Extent{{Volume: uint64(i)}}
+		c.files[name] = &messages.FileRow{Version: 50, SizeBytes: 5, Crc32C: 9, Extents: records}
+		part.Away = append(part.Away, &messages.LostFile{Tenant: "t", Path: "/to" + name, Row: &messages.FileRow{
+			Version: 120, SizeBytes: 5, Crc32C: 9, Extents: records,
+		}})
+	}
+	require.NoError(t, writeLostPart(fs, keptPrefix+"1-100", part))
+	_, err = Redo(t.Context(), c, fs)
+	require.NoError(t, err)
+	assert.Equal(t, []string{"/new", "/to/a", "/to/b"}, slices.Sorted(maps.Keys(c.files)))
 }

@@ -124,7 +124,7 @@ func (r *Repair) onScanned(ctx *runtime.Context, m *messages.ScanVolumeReply) {
 			Meta: archive.LostMeta(rec.Path, rec.Part),
 		}
 		r.Propose(ctx, &messages.Command{Kind: &messages.Command_PutFile{PutFile: &messages.PutFile{
-			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path,
+			File: file, Extents: []*messages.Extent{rec.Extent}, FoundFor: &rec.Path, FoundCopyOf: rec.CopyOf,
 		}}}, func(ctx *runtime.Context, o *messages.CommitOutcome) {
 			if !took(ctx, "store a record under /lost+found", o) {
 				return

@@ -4,9 +4,12 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -85,6 +88,8 @@ func readRecord(in *bufio.Reader, header http.Header) (path string, content []by
 			_, name, rest := cutField(value)
 			_, value, _ = cutField(rest)
 			header.Set("X-Meta-"+string(name), string(value))
+		case 6:
+			header.Set("Content-Digest", "sha-256=:"+base64.StdEncoding.EncodeToString(value)+":")
 		default:
 			return "", nil, errors.New("the record is malformed")
 		}
@@ -120,6 +125,9 @@ func (s *Server) batchStat(w http.ResponseWriter, r *http.Request, tenant string
 			continue
 		}
 		d := api.FileDetails{Path: path, SizeBytes: int64(len(f.Content)), ChecksumCRC32C: Checksum(f.Content)}
+		if f.Hashed {
+			d.SHA256 = fmt.Sprintf("%x", sha256.Sum256(f.Content))
+		}
 		d.Tier, _ = strconv.Atoi(f.Tier)
 		d.Meta, d.InDoubt = map[string]string{}, f.InDoubt
 		for name := range f.Meta {

@@ -28,6 +28,7 @@ type File struct {
 	Tier     string
 	Meta     http.Header
 	Modified time.Time
+	Hashed   bool // its writer sent a SHA-256
 	InDoubt  bool // as POST /batch/stat reports it
 }
 
@@ -130,7 +131,7 @@ func (s *Server) store(tenant, path string, content []byte, h http.Header) File 
 	s.version++
 	f := File{
 		Content: content, Version: s.version, Tier: h.Get("X-Storage-Tier"), Meta: http.Header{},
-		Modified: time.Unix(1700000000, 0).UTC(),
+		Modified: time.Unix(1700000000, 0).UTC(), Hashed: h.Get("Content-Digest") != "",
 	}
 	for name, v := range h {
 		if strings.HasPrefix(name, "X-Meta-") {

@@ -172,6 +172,9 @@ class Downloads(WithDirectory):
             with self.c.release(self.dir, name) as r:
                 self.c.put(r.path + "chunk", chunk)
             self.assertEqual((self.download(), self.files()), (["chunk"], {"chunk": chunk}))
+        (self.local / "chunk").write_bytes(self.c.get(self.dir + "chunk", release="a"))
+        os.utime(self.local / "chunk", (1, 1))
+        self.assertEqual((self.download(), self.files()), (["chunk"], {"chunk": chunk}))
         self.assertEqual([change.change for change in self.c.release_diff(self.dir, "a")], ["changed"])
         with self.assertRaises(tiercel.Conflict), self.c.release(self.dir, "a") as r:
             self.c.put(r.path + "chunk", chunk)

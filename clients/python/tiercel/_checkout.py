@@ -52,8 +52,13 @@ def checkout(calls: Calls, release: Release, local: str, threads: Optional[int])
         for name, part in fetched.items():
             (root / name).parent.mkdir(parents=True, exist_ok=True)
             part.replace(root / name)
-        _save(record, fetch.ids)
+        _save(record, {name: _mark(root / name, content) for name, content in fetch.ids.items()})
         shutil.rmtree(parts)
+
+
+def _mark(local: Path, content: str) -> str:
+    """Returns a content id with the file's modification time, which shows a local write that has kept the checksum."""
+    return f"{content} {local.stat().st_mtime_ns if local.is_file() else 0}"
 
 
 def _default_threads(release: Release) -> int:
@@ -103,7 +108,7 @@ class _Fetch:
         with self._calls.call("HEAD", "/files" + path, query={"release": self._release.id}) as answer:
             content, crc = answer.headers["X-Storage-Content-Id"], answer.headers["X-Checksum-Crc32c"]
         self.ids[name] = content
-        if self._written.get(name) == content and self._intact(self._root / name, size, crc):
+        if self._written.get(name) == _mark(self._root / name, content) and self._intact(self._root / name, size, crc):
             return
         part = self._parts / hashlib.sha256((content + name).encode()).hexdigest()
         if not self._intact(part, size, crc):

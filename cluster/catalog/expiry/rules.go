@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -121,7 +122,9 @@ func (c *State) dueMoves(after string) (moves []*messages.DueMove, next string) 
 			return moves, ""
 		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
-		if p := c.Plan(tenant, path, c.FileAt(owner)); c.Due(p.MoveAt) {
+		// A query has no date. The commit checks that of a retention.
+		row, now := c.FileAt(owner), lock.Now{UnixMs: model.MaxRetainUntilUnixMs, RunningMs: c.Clock.RunningMs}
+		if p := c.Plan(tenant, path, row); c.Due(p.MoveAt) && !c.WeakensLocked(row, p.Tier, now) {
 			moves = append(moves, &messages.DueMove{Tenant: tenant, Path: path, Tier: p.Tier})
 		}
 		next = key + "\x00"

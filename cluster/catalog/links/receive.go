@@ -31,7 +31,7 @@ func (c *State) receiveFile(e core.Entry, file *messages.FileAttributes) *messag
 		return &messages.CommandResult{Version: e.Index}
 	}
 	incoming := &messages.LinkEntry{Stamp: file.LinkStamp, Row: &messages.FileRow{
-		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, ModifiedUnixMs: file.ModifiedUnixMs,
+		SizeBytes: file.SizeBytes, Crc32C: file.Crc32C, ModifiedUnixMs: file.ModifiedUnixMs, Digests: file.Digests,
 	}}
 	charge := c.ChargeFor(file)
 	if e.Cmd.GetComposeFile() != nil {
@@ -277,6 +277,5 @@ func (c *State) changesInPlace(local *messages.FileRow, in *messages.LinkEntry) 
 func fixedMeta(row *messages.FileRow) map[string]string {
 	meta := maps.Clone(row.Meta)
 	delete(meta, model.MetaTags)
-	delete(meta, model.MetaACL)
 	return meta
 }

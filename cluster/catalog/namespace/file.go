@@ -1,8 +1,6 @@
 package namespace
 
 import (
-	"slices"
-
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
@@ -206,16 +204,17 @@ func (c *State) ReplaceFile(
 ) *messages.CommandResult {
 	if SameContent(file, old) && file.LinkStamp == nil {
 		row.LinkStamp = old.LinkStamp
-		// its tags may have changed while the content was copied
-		row.Meta, row.ChargedMetaBytes = old.Meta, old.ChargedMetaBytes
+		// its tags and ACL may have changed while the content was copied
+		row.Meta, row.ChargedMetaBytes, row.Public = old.Meta, old.ChargedMetaBytes, old.Public
 	}
 	if SameContent(file, old) {
-		row.AgesFromMs = old.AgesFromMs
+		row.AgesFromMs, row.ModifiedUnixMs, row.ReplayOf = old.AgesFromMs, old.ModifiedUnixMs, old.ReplayOf
+		row.FirstVersion, row.Digests = old.VersionID(), old.Digests // so its ETags stay
 	}
 	switch {
 	case c.RuleFor(file.Tenant, file.Path) == nil:
 	case SameContent(file, old):
-		row.FirstVersion, row.Versioned, row.StoredStamp = old.VersionID(), old.Versioned, old.StoredStamp
+		row.Versioned, row.StoredStamp = old.Versioned, old.StoredStamp
 		row.RestoredFrom, row.Lock = old.RestoredFrom, c.keptLock(e, file, old)
 	default:
 		row.Lock = file.Lock
@@ -255,7 +254,7 @@ func checkConditions(cond *messages.Conditions, old *messages.FileRow) *messages
 	}
 	failed := cond.MustNotExist && old != nil ||
 		cond.MustExist && old == nil ||
-		len(cond.Versions) > 0 && (old == nil || !slices.Contains(cond.Versions, old.Version))
+		len(cond.Versions) > 0 && !old.MatchesAny(cond.Versions)
 	if !failed {
 		return nil
 	}

@@ -3,7 +3,6 @@ package namespace
 import (
 	"slices"
 
-	"tiercel/cluster/archive"
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
@@ -24,8 +23,8 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	case x.Generation == 0 || x.Generation > v.Row.Generation || x.RecordBytes <= x.BodyBytes ||
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
-	case c.FileAt(key) != nil, c.hasContent(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), file):
-		return &messages.CommandResult{} // an earlier scan has stored it, or a retry or compaction has copied it
+	case c.FileAt(key) != nil, c.consistsOf(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put):
+		return &messages.CommandResult{} // an earlier scan has stored it, or compaction has copied it
 	}
 	row := c.NewRow(e, file)
 	row.Extents = put.Extents
@@ -40,12 +39,14 @@ func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandR
 	return res
 }
 
-// hasContent reports whether row, which may be nil, has the content of file in a verified copy.
-func (c *State) hasContent(row *messages.FileRow, file *messages.FileAttributes) bool {
-	return archive.Identical(row, file.SizeBytes, file.Crc32C) &&
-		!slices.ContainsFunc(c.Extents(row), func(x *messages.Extent) bool {
-			v := c.VolumeByID[x.Volume].Row
-			return storage.ExtentState(v, x) != storage.ExtentOK ||
-				!slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetVerified)
-		})
+// consistsOf reports whether a file, which may be nil, is a found record or its original, and has a verified copy.
+func (c *State) consistsOf(row *messages.FileRow, found *messages.PutFile) bool {
+	if len(row.GetExtents()) != 1 {
+		return false
+	}
+	x := row.Extents[0]
+	v := c.VolumeByID[x.Volume].Row
+	return (x.RecordID() == found.FoundCopyOf || x.RecordID() == found.Extents[0].RecordID()) &&
+		storage.ExtentState(v, x) == storage.ExtentOK &&
+		slices.ContainsFunc(v.Members, (*messages.VolumeMember).GetVerified)
 }

@@ -13,6 +13,7 @@ import (
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -94,8 +95,9 @@ func (c *State) FreedBy(tenant, path string, current *messages.FileRow) quota.Us
 	return freed
 }
 
-// SameContent reports whether a write only moves the current file to another tier. Bytes from a link never replace
-// those of a locked version, because a checksum can be forged.
+// SameContent reports whether a write only moves the current file to another tier: a node has copied that very
+// version, or a link names it. Size and CRC only detect a damaged copy. A link may lie, so its bytes never replace
+// those of a locked version.
 func SameContent(file *messages.FileAttributes, current *messages.FileRow) bool {
 	linked := link.SameVersion(current, file.LinkStamp, file.ModifiedUnixMs) && current.Lock == nil
 	return (file.Conditions.GetSameContent() || linked) && current != nil &&
@@ -161,9 +163,10 @@ func (c *State) MarkDeleted(e core.Entry, tenant, path string, current *messages
 	})
 }
 
-// Renew gives a row a new version and removes its place in a history and its lock.
+// Renew gives a row a new version and removes its place in a history, its lock and its ACL.
 func (c *State) Renew(row *messages.FileRow, version uint64) {
 	row.Version, row.FirstVersion, row.Versioned, row.Lock = version, 0, false, nil
+	row.Public, row.ReplayOf = false, 0
 	row.StoredStamp, row.ReplacedStamp, row.AgesFromMs, row.RestoredFrom = 0, 0, c.Clock.RunningMs, 0
 }
 
@@ -214,6 +217,27 @@ func (c *State) CheckLock(tenant, path string, requested *messages.ObjectLock) *
 		return refusal.New(model.ReasonNoObjectLock)
 	}
 	return nil
+}
+
+// WeakensLocked reports whether a lock protects a version, and another tier is less durable or has fewer copies.
+func (c *State) WeakensLocked(row *messages.FileRow, to uint32, now lock.Now) bool {
+	copies := func(t uint32) int {
+		return tier.Wanted(c.ClusterRow.Tiers, model.Tier(t), int(c.ClusterRow.ReplicationFactor))
+	}
+	return lock.Protects(row.Lock, now, false) != "" && (to > row.Tier || copies(to) < copies(row.Tier))
+}
+
+// checkTierChange refuses a write that would take copies from a locked version.
+func (c *State) checkTierChange(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
+	if !file.Conditions.GetSameContent() {
+		return nil
+	}
+	old := c.FileAt(FileKey(file.Tenant, file.Path))
+	if !SameContent(file, old) || !c.WeakensLocked(old, file.Tier, c.Now(e)) {
+		return nil
+	}
+	return refusal.New("locked_tier", "version", refusal.Decimal(old.VersionID()),
+		"tier", refusal.Decimal(uint64(file.Tier)))
 }
 
 // keptLock returns the lock of a version that a write changes in place.

@@ -75,7 +75,7 @@ func (c *State) closeKeyRow() {
 }
 
 // Repeated returns the result of an earlier write with the same idempotency key, or a conflict if its path, size or
-// checksum differs. It returns nil if there is no key, or a new one.
+// content differs. It returns nil if there is no key, or a new one.
 func (c *State) Repeated(e core.Entry, file *messages.FileAttributes) *messages.CommandResult {
 	if e.Cmd.IdempotencyKey == "" {
 		return nil
@@ -85,7 +85,8 @@ func (c *State) Repeated(e core.Entry, file *messages.FileAttributes) *messages.
 		if w.Item != item {
 			continue
 		}
-		if w.PathHash != xxhash.Sum64String(file.Path) || w.SizeBytes != file.SizeBytes || w.Crc32C != file.Crc32C {
+		if w.PathHash != xxhash.Sum64String(file.Path) || w.SizeBytes != file.SizeBytes || w.Crc32C != file.Crc32C ||
+			w.Fingerprint != file.Fingerprint {
 			return refusal.New("key_reused")
 		}
 		res := &messages.CommandResult{}
@@ -105,7 +106,7 @@ func (c *State) remember(e core.Entry, file *messages.FileAttributes, res *messa
 	k, t := c.keyRowOf(file.Tenant, shared), c.TenantOf(file.Tenant)
 	k.row.Writes = append(k.row.Writes, &messages.IdempotencyRow_Write{
 		Item: item, PathHash: xxhash.Sum64String(file.Path), SizeBytes: file.SizeBytes, Crc32C: file.Crc32C,
-		Result: bytes.Clone(c.EncodeBuf(res)),
+		Fingerprint: file.Fingerprint, Result: bytes.Clone(c.EncodeBuf(res)),
 	})
 	c.countKeys(t, batch, 1)
 	if k.name != "" {

@@ -44,7 +44,7 @@ func (c *State) CheckAttributes(e core.Entry, file *messages.FileAttributes) *me
 	if field, _ := BadAttribute(file, e.Cmd.IdempotencyKey); field != "" {
 		return refusal.BadField(field)
 	}
-	return nil
+	return c.checkTierChange(e, file)
 }
 
 // BadAttribute returns the first attribute from a client that apply would refuse, and what it must be. The field is ""
@@ -58,6 +58,8 @@ func BadAttribute(file *messages.FileAttributes, idempotencyKey string) (field, 
 		return "content_type", fmt.Sprintf(text, model.MaxContentTypeBytes)
 	case !core.ValidText(idempotencyKey, model.MaxIdempotencyKeyBytes):
 		return "idempotency_key", fmt.Sprintf(text, model.MaxIdempotencyKeyBytes)
+	case !file.Digests.Valid():
+		return "digests", "well-formed"
 	case !ValidMeta(file.Meta):
 		return "meta", fmt.Sprintf(text+" in at most %d named entries", model.MaxMetaBytes, model.MaxMetaEntries)
 	}

@@ -62,6 +62,8 @@ var refusals = map[Reason]refusal{
 	model.ReasonCompliance: {model.CodeConflict,
 		"version {version} is locked in compliance mode until {retain_until} ({seconds_left} more seconds of " +
 			"cluster uptime); nobody can delete it or weaken its lock before then"},
+	"locked_tier": {model.CodeConflict,
+		"version {version} is locked, and tier {tier} is less durable than its own; wait until its lock has ended"},
 	model.ReasonNoObjectLock: {model.CodeConflict,
 		"this directory has no object lock; see 'tiercel lock enable --help'"},
 	model.ReasonLockedRule: {model.CodeConflict,
@@ -131,7 +133,7 @@ var refusals = map[Reason]refusal{
 	"target_exists": {model.CodeConflict,
 		"there is a file at the target, version {current_version}; ask for overwrite to replace it"},
 	"key_reused": {model.CodeConflict,
-		"the idempotency key was used for another path, size or checksum; take a new key"},
+		"the idempotency key was used for another path or other content; take a new key"},
 	"upload_position": {model.CodeConflict,
 		"the upload has {extents} extents; what was sent does not continue or repeat them"},
 	"upload_incomplete": {model.CodeConflict,

@@ -124,7 +124,7 @@ func (c *State) SharedCopy(e core.Entry, source *messages.FileRow) *messages.Fil
 		SizeBytes: source.SizeBytes, Crc32C: source.Crc32C, Tier: source.Tier, TierAsked: source.TierAsked,
 		ModifiedUnixMs: source.ModifiedUnixMs, ContentType: source.ContentType, Meta: source.Meta,
 		Extents: source.Extents, Manifest: source.Manifest, ManifestExtents: source.ManifestExtents,
-		LinkStamp: source.LinkStamp, SharedCharge: source.SharedCharge,
+		LinkStamp: source.LinkStamp, SharedCharge: source.SharedCharge, Digests: source.Digests,
 		ChargedMetaBytes: uint64(quota.ChargeSharedMeta(source.Meta)),
 	}
 	c.Renew(row, e.Index)

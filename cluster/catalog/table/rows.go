@@ -5,7 +5,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
-	"tiercel/messages"
 )
 
 // CachedRow is a struct that caches a row. It is written back at the end of a batch.
@@ -87,7 +86,7 @@ func (c *State) Encode(row proto.Message) string { return string(c.EncodeBuf(row
 
 // EncodeBuf is encode into a buffer that the next call overwrites.
 func (c *State) EncodeBuf(row proto.Message) []byte {
-	buf, err := messages.AppendRow(c.Buf[:0], row)
+	buf, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(c.Buf[:0], row)
 	if err != nil {
 		c.Halt(model.CodeInternal, "a row of type %T cannot be written: %w", row, err)
 		return nil
@@ -107,7 +106,7 @@ func SameRow[R proto.Message](a, b R) bool { return proto.Equal(a, b) }
 // Decode reads a row. It halts the catalog if the row is damaged.
 func (c *State) Decode(key, value string, row proto.Message) bool {
 	c.Scratch = append(c.Scratch[:0], value...)
-	if err := messages.UnmarshalRow(c.Scratch, row); err != nil {
+	if err := proto.Unmarshal(c.Scratch, row); err != nil {
 		c.Halt(model.CodeCorrupt, "row %q is damaged; restore this node from a snapshot: %w", key, err)
 		return false
 	}

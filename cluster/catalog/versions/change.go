@@ -32,6 +32,10 @@ func (c *State) ChangeVersion(e core.Entry, change *messages.ChangeVersion) *mes
 		return c.rollBack(e, tenant, []*messages.ChangeVersion_Step{{Path: path, VersionId: row.VersionID()}})
 	case change.Action == messages.ChangeVersion_SET_META:
 		return c.setMeta(change, row)
+	case change.Action == messages.ChangeVersion_SET_ACL:
+		row.Public = change.Public
+		c.SetRow(namespace.RowKey(tenant, path, row), row)
+		return namespace.FileResult(row, row)
 	case change.Action == messages.ChangeVersion_SET_LOCK:
 		return c.setLock(e, change, row)
 	}

@@ -21,7 +21,7 @@ const metaMode = "permissions"
 func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 	o := tiercel.PutOptions{
 		Tier: p.o.Tier, Meta: p.o.Meta, ContentType: mime.TypeByExtension(path.Ext(target)),
-		Progress: p.o.Progress.Moved,
+		Progress: p.o.Progress.Moved, Hash: true,
 	}
 	if info == nil {
 		return o

@@ -22,9 +22,8 @@ type content struct {
 	crc, sha256 string
 }
 
-// readContent reads a file to its end, and closes it.
+// readContent reads a file to its end.
 func readContent(ctx context.Context, f *os.File) (c content, err error) {
-	defer f.Close()
 	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // an interruption ends the read of a large file
 	if c.info, err = f.Stat(); err != nil {
 		return c, err
@@ -38,12 +37,4 @@ func readContent(ctx context.Context, f *os.File) (c content, err error) {
 // resembles reports whether a stored file has the same size and CRC.
 func (c content) resembles(stored api.FileDetails) bool {
 	return c.info.Size() == stored.SizeBytes && c.crc == stored.ChecksumCRC32C
-}
-
-// equals reports whether a stored file also has the same hash or, if it has none, the same modification time.
-func (c content) equals(stored api.FileDetails) bool {
-	if hash, known := stored.Meta[metaSHA256]; known {
-		return c.resembles(stored) && hash == c.sha256
-	}
-	return c.resembles(stored) && stored.Meta[tiercel.MetaModified] == tiercel.FormatModified(c.info.ModTime())
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	tiercel "tiercel/clients/go"
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 )
@@ -125,8 +126,8 @@ func holds(ctx context.Context, root *os.Root, name string, stored api.FileDetai
 	if err != nil {
 		return false
 	}
-	local, err := readContent(ctx, f)
-	return err == nil && local.equals(stored)
+	defer f.Close()
+	return tiercel.HasContent(ctx, stored, f)
 }
 
 // install deletes the extra files, and renames the staged files into place.

@@ -120,7 +120,7 @@ func (p *putter) lookUp(ctx context.Context, items []local) (map[string]*api.Fil
 	return stored, err
 }
 
-// unchanged reports whether the stored file has the size, time, mode, metadata, tier and checksum of the local one.
+// unchanged reports whether the stored file has the size, time, mode, metadata, tier and content of the local one.
 func (p *putter) unchanged(ctx context.Context, item local, stored *api.FileDetails) bool {
 	if stored == nil || stored.InDoubt || p.o.Tier != model.TierUnset && stored.Tier != int(p.o.Tier) {
 		return false
@@ -130,13 +130,10 @@ func (p *putter) unchanged(ctx context.Context, item local, stored *api.FileDeta
 		return false
 	}
 	defer f.Close()
-	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // an interruption ends the read of a large file
 	info, err := f.Stat()
-	if err != nil || info.Size() != stored.SizeBytes || !maps.Equal(stored.Meta, p.options(item.target, info).Meta) {
-		return false
-	}
-	sum, err := tiercel.ChecksumOf(io.LimitReader(f, info.Size()+1))
-	return err == nil && sum == stored.ChecksumCRC32C
+	return err == nil && info.Size() == stored.SizeBytes &&
+		maps.Equal(stored.Meta, p.options(item.target, info).Meta) &&
+		tiercel.HasContent(ctx, *stored, f)
 }
 
 // readSmall reads a file for a batch. It reports false if the file cannot be read, or is not as the walk found it.
@@ -156,7 +153,7 @@ func (p *putter) readSmall(item local) (file tiercel.BatchFile, ok bool) {
 	}
 	o := p.options(item.target, info)
 	return tiercel.BatchFile{
-		Path: item.target, Content: content.Bytes(), ContentType: o.ContentType, Meta: o.Meta,
+		Path: item.target, Content: content.Bytes(), ContentType: o.ContentType, Meta: o.Meta, Hash: true,
 	}, true
 }
 

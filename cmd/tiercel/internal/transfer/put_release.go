@@ -192,6 +192,7 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 	if err != nil {
 		return false
 	}
+	defer f.Close()
 	local, err := readContent(ctx, f)
 	if err != nil {
 		return false
@@ -216,8 +217,10 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 	switch {
 	case !maps.Equal(has, wanted):
 		return false
-	case hashed || local.equals(old):
-		return local.equals(old)
+	case old.SHA256 != "":
+		return old.SHA256 == local.sha256
+	case tiercel.HasContent(ctx, old, f):
+		return true
 	}
 	// Another program has stored the file without a hash. Reading it keeps its bytes shared between the releases.
 	sum := sha256.New()

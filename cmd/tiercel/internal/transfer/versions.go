@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"iter"
 	"maps"
 	"slices"
@@ -31,12 +30,15 @@ func (p Past) file(ctx context.Context, c *tiercel.Client, path string) (*api.Fi
 		case v.Version == p.Version && v.DeleteMarker:
 			return nil, model.Errorf(model.CodeNotFound, "look up "+path,
 				"version %d is a delete marker and has no content", p.Version)
-		// After a change of tier, lists of files show a newer number than the history. The ETag begins with it.
-		case p.At != "" || v.Version == p.Version || strings.HasPrefix(v.ETag, fmt.Sprintf(`"%x-`, p.Version)):
+		case p.At != "" || v.Version == p.Version:
 			return &v.File, nil
 		}
 	}
 	if p.Version != 0 {
+		// After a change of tier, lists of files show a newer number than the history. The server knows both.
+		if info, err := c.HeadVersion(ctx, path, p.Version); model.CodeOf(err) != model.CodeNotFound {
+			return &api.File{Path: path, SizeBytes: info.SizeBytes, Version: p.Version, ETag: info.ETag}, err
+		}
 		return nil, model.Errorf(model.CodeNotFound, "look up "+path,
 			"there is no version %d; 'tiercel versioning ls %s' lists those that are kept", p.Version, path)
 	}

@@ -1,0 +1,98 @@
+package messages
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+)
+
+// EqualContent reports whether two files, which may be nil, are known to have the same bytes: they refer to the same
+// records, a link has named them alike, or they have the same verified SHA-256. A CRC proves only a difference: all
+// files that end with their own CRC, such as Zarr chunks, have the same one. The rows may come from different logs, so
+// the id of a manifest proves nothing.
+func EqualContent(a, b *FileRow) bool {
+	if Differ(a, b) {
+		return false
+	}
+	equal := func(x, y []byte) bool { return len(x) > 0 && bytes.Equal(x, y) }
+	return a.SizeBytes == 0 ||
+		equal(a.Digests.GetSha256(), b.Digests.GetSha256()) ||
+		equal(a.Digests.GetPartsSha256(), b.Digests.GetPartsSha256()) ||
+		a.LinkStamp.GetContent() != 0 && a.LinkStamp.Content == b.LinkStamp.GetContent() ||
+		len(a.Extents) > 0 &&
+			slices.EqualFunc(a.Extents, b.Extents, func(x, y *Extent) bool { return proto.Equal(x, y) })
+}
+
+// Differ reports whether a file is nil, or size or CRC prove that the two differ. False does not mean they are equal.
+func Differ(a, b *FileRow) bool {
+	return a == nil || b == nil || a.SizeBytes != b.SizeBytes || a.Crc32C != b.Crc32C
+}
+
+// WriteID tells the writes of one path apart, also those of logs that have diverged. Compaction, a change of tier and
+// a replay keep it.
+func (x *FileRow) WriteID() uint64 {
+	return cmp.Or(x.ReplayOf, hashNumbers(x.VersionID(), uint64(x.ModifiedUnixMs)))
+}
+
+// RecordID names the record at an extent. Compaction writes it into the header of the record's copy.
+func (x *Extent) RecordID() uint64 {
+	return hashNumbers(x.GetVolume(), x.GetOffset(), uint64(x.GetHeaderCrc32C()))
+}
+
+func hashNumbers(numbers ...uint64) uint64 {
+	raw := make([]byte, 0, 24)
+	for _, n := range numbers {
+		raw = binary.BigEndian.AppendUint64(raw, n)
+	}
+	return xxhash.Sum64(raw)
+}
+
+// DigestsOf returns the stored form of digests, or nil if there are none.
+func DigestsOf(d model.Digests) *Digests {
+	if len(d.MD5)+len(d.Checksum)+len(d.SHA256)+len(d.PartsSHA256) == 0 {
+		return nil
+	}
+	return &Digests{
+		Md5: d.MD5, Parts: d.Parts, ChecksumAlgorithm: d.ChecksumAlgorithm, Checksum: d.Checksum, Crc64: d.CRC64,
+		Sha256: d.SHA256, PartsSha256: d.PartsSHA256,
+	}
+}
+
+// Request is the inverse of DigestsOf.
+func (x *Digests) Request() model.Digests {
+	return model.Digests{
+		MD5: x.GetMd5(), Parts: x.GetParts(), ChecksumAlgorithm: x.GetChecksumAlgorithm(), Checksum: x.GetChecksum(),
+		CRC64: x.GetCrc64(), SHA256: x.GetSha256(), PartsSHA256: x.GetPartsSha256(),
+	}
+}
+
+// ETag returns the ETag that S3 has given the content, without quotes, or "" if it was not stored through S3.
+func (x *Digests) ETag() string {
+	if x.GetParts() == 0 {
+		return hex.EncodeToString(x.GetMd5())
+	}
+	return hex.EncodeToString(x.Md5) + "-" + strconv.Itoa(int(x.Parts))
+}
+
+// maxChecksumBytes has room for the name of an algorithm, a composite SHA-512 and a CRC-64, in base64.
+const maxChecksumBytes = 128
+
+// Valid reports whether digests, which may be nil, have their proper sizes and can be sent as headers.
+func (x *Digests) Valid() bool {
+	sized := func(hash []byte, size int) bool { return len(hash) == 0 || len(hash) == size }
+	text := func(s string) bool { return !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }) }
+	return x == nil || sized(x.Md5, md5.Size) && sized(x.Sha256, sha256.Size) && sized(x.PartsSha256, sha256.Size) &&
+		x.Parts <= model.MaxComposeParts && len(x.ChecksumAlgorithm)+len(x.Checksum)+len(x.Crc64) <= maxChecksumBytes &&
+		text(x.ChecksumAlgorithm) && text(x.Checksum) && text(x.Crc64)
+}
