@@ -90,16 +90,77 @@ func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
 	return file_messages_releases_proto_rawDescGZIP(), []int{3, 0}
 }
 
+type ActivationRow_Pass int32
+
+const (
+	ActivationRow_CHECK   ActivationRow_Pass = 0 // reads the source
+	ActivationRow_COMPARE ActivationRow_Pass = 1 // compares the source with the release that has the name already
+	ActivationRow_COUNT   ActivationRow_Pass = 2 // counts the plain files that will be deleted
+	ActivationRow_COPY    ActivationRow_Pass = 3 // stores the file rows of the release
+	ActivationRow_CLEAR   ActivationRow_Pass = 4 // deletes the source
+	ActivationRow_WRITE   ActivationRow_Pass = 5 // writes the plain files
+	ActivationRow_PRUNE   ActivationRow_Pass = 6 // deletes the other plain files
+)
+
+// Enum value maps for ActivationRow_Pass.
+var (
+	ActivationRow_Pass_name = map[int32]string{
+		0: "CHECK",
+		1: "COMPARE",
+		2: "COUNT",
+		3: "COPY",
+		4: "CLEAR",
+		5: "WRITE",
+		6: "PRUNE",
+	}
+	ActivationRow_Pass_value = map[string]int32{
+		"CHECK":   0,
+		"COMPARE": 1,
+		"COUNT":   2,
+		"COPY":    3,
+		"CLEAR":   4,
+		"WRITE":   5,
+		"PRUNE":   6,
+	}
+)
+
+func (x ActivationRow_Pass) Enum() *ActivationRow_Pass {
+	p := new(ActivationRow_Pass)
+	*p = x
+	return p
+}
+
+func (x ActivationRow_Pass) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ActivationRow_Pass) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_releases_proto_enumTypes[1].Descriptor()
+}
+
+func (ActivationRow_Pass) Type() protoreflect.EnumType {
+	return &file_messages_releases_proto_enumTypes[1]
+}
+
+func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ActivationRow_Pass.Descriptor instead.
+func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{4, 0}
+}
+
 // Release describes one release. It is stored as hidden metadata of a file row (cluster/release).
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // 40 hex digits, derived from directory, name and digest
+	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // 40 hex digits, unique to the command that published it
 	CreatedUnixMs int64                  `protobuf:"varint,4,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	Files         uint64                 `protobuf:"varint,5,opt,name=files,proto3" json:"files,omitempty"`
 	SizeBytes     uint64                 `protobuf:"varint,6,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	Digest        string                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`     // "sha256:" and 64 hex digits, over the relative paths, sizes and checksums
+	Digest        string                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`     // "sha256:" and 64 hex digits, over paths, sizes and checksums; it only detects damage
 	Keep          bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`        // no lifecycle rule deletes it
 	Order         uint64                 `protobuf:"varint,9,opt,name=order,proto3" json:"order,omitempty"`      // a newer release of the directory has a greater one
 	Staged        string                 `protobuf:"bytes,10,opt,name=staged,proto3" json:"staged,omitempty"`    // hash of the directory from which it was published; empty: none
@@ -343,6 +404,7 @@ type ChangeRelease struct {
 	Keep          bool                   `protobuf:"varint,8,opt,name=keep,proto3" json:"keep,omitempty"`
 	Lease         uint64                 `protobuf:"fixed64,9,opt,name=lease,proto3" json:"lease,omitempty"` // with LEASE, 0 takes a new one
 	LeaseSeconds  uint32                 `protobuf:"varint,10,opt,name=lease_seconds,json=leaseSeconds,proto3" json:"lease_seconds,omitempty"`
+	Continues     string                 `protobuf:"bytes,11,opt,name=continues,proto3" json:"continues,omitempty"` // of PUBLISH and ACTIVATE: CommandResult.unfinished of the previous step
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -447,6 +509,183 @@ func (x *ChangeRelease) GetLeaseSeconds() uint32 {
 	return 0
 }
 
+func (x *ChangeRelease) GetContinues() string {
+	if x != nil {
+		return x.Continues
+	}
+	return ""
+}
+
+// activation row: Q/<tenant>\0<directory>. A PUBLISH or an ACTIVATE that needs more log entries.
+type ActivationRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
+	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // id of the release that has the name already
+	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // log index
+	DueMs         uint64                 `protobuf:"varint,5,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // on the clock of ExpiryRow: from then on Expire continues it
+	Pass          ActivationRow_Pass     `protobuf:"varint,6,opt,name=pass,proto3,enum=tiercel.v1.ActivationRow_Pass" json:"pass,omitempty"`
+	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`                                  // relative path at which the pass continues
+	Chunk         uint32                 `protobuf:"varint,8,opt,name=chunk,proto3" json:"chunk,omitempty"`                                   // manifest row of that file at which it continues
+	Uncopied      uint64                 `protobuf:"fixed64,9,opt,name=uncopied,proto3" json:"uncopied,omitempty"`                            // sum of the hashes of the versions that CHECK has found and COPY has not
+	NeededBytes   int64                  `protobuf:"zigzag64,10,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"` // by how much the tenant's usage will still grow
+	NeededFiles   int64                  `protobuf:"zigzag64,11,opt,name=needed_files,json=neededFiles,proto3" json:"needed_files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivationRow) Reset() {
+	*x = ActivationRow{}
+	mi := &file_messages_releases_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivationRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivationRow) ProtoMessage() {}
+
+func (x *ActivationRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
+func (*ActivationRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ActivationRow) GetRequest() *ChangeRelease {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetRepeats() string {
+	if x != nil {
+		return x.Repeats
+	}
+	return ""
+}
+
+func (x *ActivationRow) GetBegan() uint64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetDueMs() uint64 {
+	if x != nil {
+		return x.DueMs
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetPass() ActivationRow_Pass {
+	if x != nil {
+		return x.Pass
+	}
+	return ActivationRow_CHECK
+}
+
+func (x *ActivationRow) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ActivationRow) GetChunk() uint32 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetUncopied() uint64 {
+	if x != nil {
+		return x.Uncopied
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetNeededBytes() int64 {
+	if x != nil {
+		return x.NeededBytes
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetNeededFiles() int64 {
+	if x != nil {
+		return x.NeededFiles
+	}
+	return 0
+}
+
+// dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
+type DroppedReleaseRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Cursor        string                 `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedReleaseRow) Reset() {
+	*x = DroppedReleaseRow{}
+	mi := &file_messages_releases_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedReleaseRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedReleaseRow) ProtoMessage() {}
+
+func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
+func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *DroppedReleaseRow) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
 // Renames all files below a directory. Both paths end with "/". The result's id is the number of files.
 type MoveDirectory struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -460,7 +699,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -472,7 +711,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -485,7 +724,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{4}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -542,7 +781,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
 	"\x0fSharedChargeRow\x12\x12\n" +
 	"\x04rows\x18\x01 \x01(\x04R\x04rows\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\xec\x03\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\x8a\x04\n" +
 	"\rChangeRelease\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
 	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x128\n" +
@@ -555,7 +794,8 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x04keep\x18\b \x01(\bR\x04keep\x12\x14\n" +
 	"\x05lease\x18\t \x01(\x06R\x05lease\x12#\n" +
 	"\rlease_seconds\x18\n" +
-	" \x01(\rR\fleaseSeconds\"\x87\x01\n" +
+	" \x01(\rR\fleaseSeconds\x12\x1c\n" +
+	"\tcontinues\x18\v \x01(\tR\tcontinues\"\x87\x01\n" +
 	"\x06Action\x12\x16\n" +
 	"\x12ACTION_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aPUBLISH\x10\x01\x12\f\n" +
@@ -568,7 +808,30 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x05STAGE\x10\a\x12\v\n" +
 	"\aDISCARD\x10\bB\x0f\n" +
 	"\r_expect_filesB\r\n" +
-	"\v_if_current\"i\n" +
+	"\v_if_current\"\xd4\x03\n" +
+	"\rActivationRow\x123\n" +
+	"\arequest\x18\x01 \x01(\v2\x19.tiercel.v1.ChangeReleaseR\arequest\x12-\n" +
+	"\arelease\x18\x02 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
+	"\arepeats\x18\x03 \x01(\tR\arepeats\x12\x14\n" +
+	"\x05began\x18\x04 \x01(\x04R\x05began\x12\x15\n" +
+	"\x06due_ms\x18\x05 \x01(\x04R\x05dueMs\x122\n" +
+	"\x04pass\x18\x06 \x01(\x0e2\x1e.tiercel.v1.ActivationRow.PassR\x04pass\x12\x16\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05chunk\x18\b \x01(\rR\x05chunk\x12\x1a\n" +
+	"\buncopied\x18\t \x01(\x06R\buncopied\x12!\n" +
+	"\fneeded_bytes\x18\n" +
+	" \x01(\x12R\vneededBytes\x12!\n" +
+	"\fneeded_files\x18\v \x01(\x12R\vneededFiles\"T\n" +
+	"\x04Pass\x12\t\n" +
+	"\x05CHECK\x10\x00\x12\v\n" +
+	"\aCOMPARE\x10\x01\x12\t\n" +
+	"\x05COUNT\x10\x02\x12\b\n" +
+	"\x04COPY\x10\x03\x12\t\n" +
+	"\x05CLEAR\x10\x04\x12\t\n" +
+	"\x05WRITE\x10\x05\x12\t\n" +
+	"\x05PRUNE\x10\x06\"+\n" +
+	"\x11DroppedReleaseRow\x12\x16\n" +
+	"\x06cursor\x18\x01 \x01(\tR\x06cursor\"i\n" +
 	"\rMoveDirectory\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
@@ -587,23 +850,29 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 	return file_messages_releases_proto_rawDescData
 }
 
-var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_messages_releases_proto_goTypes = []any{
 	(ChangeRelease_Action)(0), // 0: tiercel.v1.ChangeRelease.Action
-	(*Release)(nil),           // 1: tiercel.v1.Release
-	(*ReleaseLease)(nil),      // 2: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),   // 3: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),     // 4: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),     // 5: tiercel.v1.MoveDirectory
+	(ActivationRow_Pass)(0),   // 1: tiercel.v1.ActivationRow.Pass
+	(*Release)(nil),           // 2: tiercel.v1.Release
+	(*ReleaseLease)(nil),      // 3: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),   // 4: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),     // 5: tiercel.v1.ChangeRelease
+	(*ActivationRow)(nil),     // 6: tiercel.v1.ActivationRow
+	(*DroppedReleaseRow)(nil), // 7: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),     // 8: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
 	0, // 0: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	5, // 1: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	2, // 2: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	1, // 3: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -617,8 +886,8 @@ func file_messages_releases_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   5,
+			NumEnums:      2,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3742,6 +3742,7 @@ type CommandResult struct {
 	DeleteMarker   bool                   `protobuf:"varint,12,opt,name=delete_marker,json=deleteMarker,proto3" json:"delete_marker,omitempty"` // the same
 	Verdicts       []byte                 `protobuf:"bytes,13,opt,name=verdicts,proto3" json:"verdicts,omitempty"`                              // of an offer of a link: one LinkVerdict for each entry
 	Release        *Release               `protobuf:"bytes,14,opt,name=release,proto3" json:"release,omitempty"`
+	Unfinished     string                 `protobuf:"bytes,90,opt,name=unfinished,proto3" json:"unfinished,omitempty"` // not empty: send the ChangeRelease again, with this as `continues`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -3872,6 +3873,13 @@ func (x *CommandResult) GetRelease() *Release {
 		return x.Release
 	}
 	return nil
+}
+
+func (x *CommandResult) GetUnfinished() string {
+	if x != nil {
+		return x.Unfinished
+	}
+	return ""
 }
 
 // staging row: S/<tenant>\0<address>. The address begins with the directory that owns the area (model.StagingAddress).
@@ -4535,7 +4543,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"min_copies\x18\x05 \x01(\rR\tminCopies\x12'\n" +
 	"\x0fdisk_preference\x18\x06 \x01(\tR\x0ediskPreference\x12&\n" +
-	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\x83\x04\n" +
+	"\x0fchanged_unix_ms\x18\a \x01(\x03R\rchangedUnixMs\"\xa3\x04\n" +
 	"\rCommandResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
@@ -4553,7 +4561,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tversioned\x18\v \x01(\bR\tversioned\x12#\n" +
 	"\rdelete_marker\x18\f \x01(\bR\fdeleteMarker\x12\x1a\n" +
 	"\bverdicts\x18\r \x01(\fR\bverdicts\x12-\n" +
-	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x1a:\n" +
+	"\arelease\x18\x0e \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x1e\n" +
+	"\n" +
+	"unfinished\x18Z \x01(\tR\n" +
+	"unfinished\x1a:\n" +
 	"\fDetailsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x87\x01\n" +

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -116,10 +115,16 @@ func (s *dirState) publish(name string, from staged, ifCurrent *string, keep boo
 		files = s.remaining(from)
 	}
 	empty := files == dirContent{}
-	if existing != nil && (existing.files == files || empty && from.path != "" && existing.from == from.path) {
-		existing.from = cmp.Or(from.path, existing.from)
-		s.consume(from)
+	switch {
+	case existing == nil:
+	case from.path != "" && empty && existing.from == from.path:
 		return []string{existing.summary()}
+	case from.path == "" && existing.files == files:
+		// The clients send no hashes, so content that was uploaded again counts as different.
+		if slices.ContainsFunc(files[:], func(p *payload) bool { return p != nil && p.writes > 1 }) {
+			results = []string{model.ReasonReleaseExists}
+		}
+		return append(results, existing.summary())
 	}
 	if existing != nil {
 		results = append(results, model.ReasonReleaseExists)

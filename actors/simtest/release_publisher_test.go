@@ -114,8 +114,7 @@ func (c releaseClient) publish(name string, from staged, expires time.Duration) 
 			}
 		}
 		switch {
-		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists),
-			o.result == "release_unreadable": // the model does not know which workers are down
+		case c.now() >= expires && (o.result == model.ReasonNoStaging || o.result == model.ReasonReleaseExists):
 			c.forget(o, "staging directory ended")
 			return unknown
 		case c.a.transient(err):

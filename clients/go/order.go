@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"tiercel/cluster/model"
 )
@@ -17,9 +18,10 @@ type order struct {
 	op, method, path string
 	query            url.Values
 	header           http.Header
-	body             any    // sent as JSON; nil: none
-	text             []byte // sent as it is, instead of body
-	repeatable       bool   // doing it twice is the same as doing it once
+	body             any           // sent as JSON; nil: none
+	text             []byte        // sent as it is, instead of body
+	repeatable       bool          // doing it twice is the same as doing it once
+	longer           time.Duration // added to the timeout
 }
 
 // do sends an order that has no answer.
@@ -40,7 +42,8 @@ func doJSON[T any](ctx context.Context, c *Client, o order) (answer T, err error
 			return answer, err
 		}
 	}
-	err = c.simple(ctx, k, o.method == http.MethodGet || o.repeatable, func(resp *http.Response) error {
+	repeatable := o.method == http.MethodGet || o.repeatable
+	err = c.within(ctx, c.timeout+o.longer, k, repeatable, func(resp *http.Response) error {
 		if resp.StatusCode == http.StatusNoContent {
 			return nil
 		}

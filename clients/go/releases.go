@@ -38,7 +38,11 @@ func (c *Client) Discard(ctx context.Context, staging string) error {
 // Publish creates a release atomically and makes it the current one. It returns conflict if the name exists with other
 // content, and precondition_failed if a condition fails. A repeat succeeds and changes nothing.
 func (c *Client) Publish(ctx context.Context, r api.PublishRequest) (api.Release, error) {
-	return postRelease[api.Release](ctx, c, "publish "+r.Directory, "", r)
+	o := order{op: "publish " + r.Directory, method: http.MethodPost, path: "/releases", body: r, repeatable: true}
+	if r.ExpectFiles != nil { // the server reports no progress
+		o.longer = time.Duration(*r.ExpectFiles) * time.Millisecond
+	}
+	return doJSON[api.Release](ctx, c, o)
 }
 
 // Activate makes an existing release the current one, and the directory's content equal to it. Without IfCurrent it

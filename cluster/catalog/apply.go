@@ -80,7 +80,7 @@ func (c *Catalog) checkIndex(index uint64) error {
 		c.state.Halt(model.CodeInternal, "entry %d was given to the catalog, which is at %d already", index,
 			c.state.AppliedIndex)
 	}
-	c.state.Applying = index
+	c.state.Applying, c.state.UnreadableManifests = index, nil
 	c.state.BeginWork()
 	return c.state.Halted
 }

@@ -205,7 +205,7 @@ func (l linked) enqueue(m *messages.ChangeLink) {
 	}
 }
 
-// ack may dequeue a path only at the change that was sent. The locked files of a sent release are queued.
+// ack may dequeue a path only at the change that was sent. A sent release queues its locked and deleted files.
 func (l linked) ack(m *messages.ChangeLink) {
 	l.requeue()
 	for _, ack := range m.GetAck().GetAcks() {
@@ -214,6 +214,10 @@ func (l linked) ack(m *messages.ChangeLink) {
 		l.mayIf(ack.Sent, key, "since_unix_ms first_change")
 		l.mayIf(ack.Sent && ack.Change == rowBefore[*messages.LinkPending](l.frame, key).GetChange(), key, "-")
 		if place, ok := release.Parse(ack.Path); ok {
+			for name := range rowsBefore[proto.Message](l.frame, l.root+"d"+place.Directory) {
+				l.may(l.root+"p"+place.Directory+name, "+")
+				l.may(l.name, "changes")
+			}
 			for name, row := range l.below(place.Directory) {
 				if row.Lock != nil {
 					l.amend(place.Directory+name, 0, "")

@@ -57,7 +57,6 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		return
 	}
 	stored := release.FilesDir(m.Directory, r.Id)
-	t.removeBelow(stored) // of a deleted release with the same id
 	for name, row := range t.below(from) {
 		if plain := t.current(m.Directory + name); plain != nil && plain.Crc32C == row.Crc32C {
 			t.shareFile(m.Directory + name) // the release takes an unchanged file from the directory

@@ -45,13 +45,15 @@ func (r *rig) announce(x *messages.Release) *messages.LinkEntry {
 }
 
 func TestLinkRelease_APeerCannotAddFilesToALocalRelease(t *testing.T) {
-	a, b := releaseRigs(t, true)
-	predicted := a.published("one", 20)
-	b.announce(predicted)
-	for i := range model.MaxReleaseFiles + 1 {
-		b.receiveEmpty(predicted.Id, fmt.Sprint(i), nil)
+	publishAfter := func(id string) (*rig, string) {
+		_, b := releaseRigs(t, true)
+		b.announce(&messages.Release{Name: "one", Id: id})
+		b.receiveEmpty(id, "foreign", nil)
+		return b, b.published("one", 20).Id
 	}
-	require.Equal(t, predicted.Id, b.published("one", 20).Id)
+	_, predicted := publishAfter(release.Hash("other"))
+	b, id := publishAfter(predicted)
+	assert.NotEqual(t, predicted, id)
 	assert.Len(t, b.releaseFiles(llm, "one").Files, 1)
 }
 
@@ -59,9 +61,10 @@ func TestLinkRelease_TheFilesOfIncompleteReleasesAreLimited(t *testing.T) {
 	_, b := releaseRigs(t, false)
 	x := &messages.Release{Name: "one", Id: release.Hash("one")}
 	b.announce(x)
-	for i := range link.MaxIncompleteFiles + model.MaxReleaseFiles {
+	for i := range link.MaxIncompleteFiles + model.MaxAtomicFiles {
 		b.receiveEmpty(x.Id, fmt.Sprintf("%06d", i), nil)
 	}
+	b.finishInBackground()
 	_, files := b.used()
 	assert.LessOrEqual(t, files, int64(link.MaxIncompleteFiles))
 }
@@ -128,4 +131,11 @@ func TestLinkRelease_FilesOfAReleaseDoNotPassForRecords(t *testing.T) {
 	b.receiveEmpty(x.Id, ".@/names/one", release.Meta(x))
 	b.mustDo(enqueue(llm + ".@/files/" + x.Id + "/f"))
 	assert.Empty(t, b.queued(messages.LinkQueue_LINK_COPY, 0).Entries)
+}
+
+func TestLinkRelease_APeerCannotGiveAReleaseASecondName(t *testing.T) {
+	_, b := releaseRigs(t, true)
+	x := b.published("one", 20)
+	x.Name = "two"
+	b.announce(x)
 }

@@ -2,6 +2,7 @@ package catalog_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -179,13 +180,13 @@ func TestLinkRelease_LocksFollowTheRelease(t *testing.T) {
 	assert.EqualValues(t, model.Governance, b.c.Version("default", llm+"w", 0).Lock.GetMode())
 }
 
-func TestLinkRelease_OtherContentWithTheSameIDIsSent(t *testing.T) {
+func TestLinkRelease_OtherContentWithTheSameChecksumsIsSent(t *testing.T) {
 	a, b := releaseRigs(t, false)
 	first := a.published("one", 20)
 	shipReleases(a, b)
 	stale := b.c.Version("default", llm+"w", 0).Extents
 	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "one"))
-	require.Equal(t, first.Id, a.published("one", 20).Id)
+	require.NotEqual(t, first.Id, a.published("one", 20).Id)
 	shipReleases(a, b)
 	assert.Equal(t, "one", b.latest())
 	assert.NotEqual(t, stale[0].String(), b.c.Version("default", llm+"w", 0).Extents[0].String())
@@ -196,4 +197,21 @@ func TestLinkRelease_ArrivesAfterAFileOfItWasRefilled(t *testing.T) {
 	a.mustDo(a.putSame(release.FilesDir(llm, a.published("one", 20).Id)+"w", 20))
 	shipReleases(a, b)
 	assert.Equal(t, []string{"one"}, b.releaseNames())
+}
+
+func TestLinkRelease_DoesNotReviveADeletedFileInARestoredCluster(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.published("one", 20)
+	a.mustDo(deleteFile(llm+"w", nil))
+	shipReleases(a, b)
+	a.mustDo(a.expire(2 * link.TombstoneSeconds * time.Second))
+
+	_, restored := releaseRigs(t, false)
+	a.mustDo(enqueue(release.NamePath(llm, "one"))) // the only difference that a walk finds
+	sendFilesOf(a.queued(messages.LinkQueue_LINK_COPY, 0).Entries[0], a, restored)
+	for range 2 {
+		deliver(a.queued(messages.LinkQueue_LINK_COPY, 0), a, restored)
+	}
+	assert.Equal(t, "one", restored.latest())
+	assert.Zero(t, restored.sizeOf(llm+"w"))
 }

@@ -12,16 +12,21 @@ import (
 
 func TestPublish_ARepeatKeepsTheStagedFilesIfTheReleaseIsUnreadable(t *testing.T) {
 	r := newRig(t)
+	stageIn := func(volume uint64) {
+		put := r.putInto(volume, "/tmp/s/w", 5)
+		put.GetPutFile().File.Digests = &messages.Digests{Sha256: make([]byte, 32)}
+		r.mustDo(put)
+	}
 	r.mustDo(register("n-9", nil))
 	lone := r.mustDo(createVolume(model.TierRebuildable, "n-9")).Id
-	r.mustDo(r.putInto(lone, "/tmp/s/w", 5))
+	stageIn(lone)
 	r.mustDo(publishFrom("/tmp/s/", "/tmp/m/", "a"))
-	r.mustDo(r.putInto(3, "/tmp/s/w", 5))
+	stageIn(3)
 	r.mustDo(publishFrom("/tmp/s/", "/tmp/m/", "a"))
 
 	r.mustDo(remove("n-9", true))
 	r.mustDo(publishFrom("/tmp/s/", "/tmp/m/", "a")) // a retry has nothing to lose
-	r.mustDo(r.putInto(3, "/tmp/s/w", 5))
+	stageIn(3)
 	r.refusesFor("release_unreadable", publishFrom("/tmp/s/", "/tmp/m/", "a"))
 	r.mustDo(changeRelease(messages.ChangeRelease_DELETE, "/tmp/m/", "a"))
 	r.mustDo(publishFrom("/tmp/s/", "/tmp/m/", "a"))

@@ -1,7 +1,6 @@
 package catalog_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -235,26 +234,4 @@ func largeRig(t *testing.T) *rig {
 	r := &rig{t: t, c: catalog.New(kv.NewIndex()), ends: map[uint64]uint64{}}
 	r.load(2, func(i int) *messages.Command { return []*messages.Command{bootstrap(), createVolume(1, "n-1")}[i] })
 	return r
-}
-
-func TestPublish_TakesTenThousandFilesAndNoMore(t *testing.T) {
-	r := largeRig(t)
-	apply := func(cmd *messages.Command) *messages.CommandResult {
-		r.index++
-		began := time.Now()
-		res, err := r.c.Apply(r.index, cmd)
-		require.NoError(t, err)
-		t.Log(cmd.GetChangeRelease().GetAction(), time.Since(began))
-		return res
-	}
-	for _, name := range []string{"a", "b"} {
-		from := apply(changeRelease(messages.ChangeRelease_STAGE, llm, "")).Details["path"]
-		r.load(model.MaxReleaseFiles+1, func(i int) *messages.Command { return r.put(fmt.Sprint(from, i), 1) })
-		assert.Equal(t, model.ReasonTooManyFiles, apply(publishFrom(from, llm, name)).Details["reason"])
-		assert.Equal(t, model.ReasonTooManyFiles, apply(moveDirectory(from, "/x/", false)).Details["reason"])
-		apply(deleteFile(from+"0", nil))
-		assert.EqualValues(t, model.MaxReleaseFiles, apply(publishFrom(from, llm, name)).Release.GetFiles())
-	}
-	assert.Empty(t, apply(changeRelease(messages.ChangeRelease_DELETE, llm, "a")).Code)
-	assert.EqualValues(t, model.MaxReleaseFiles, r.usedBytes())
 }

@@ -2,7 +2,7 @@ package catalog
 
 import (
 	"tiercel/cluster/catalog/namespace"
-	"tiercel/cluster/model"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -16,7 +16,8 @@ func (a *audit) releaseRow(key, tenant, path string, row *messages.FileRow) {
 	switch place.Kind {
 	case release.KindFile:
 		if !c.state.Exists(namespace.FileKey(tenant, release.IDPath(dir, place.Key))) &&
-			!c.state.ArrivesOverLink(tenant, dir, place.Key) {
+			!c.state.ArrivesOverLink(tenant, dir, place.Key) && !c.state.Dropping(tenant, dir, place.Key) &&
+			c.state.Activation(tenant, dir).GetRelease().GetId() != place.Key {
 			a.problem("file %q belongs to no release", key)
 		}
 	case release.KindName:
@@ -25,9 +26,13 @@ func (a *audit) releaseRow(key, tenant, path string, row *messages.FileRow) {
 			a.problem("release %q has another name, no id row, or no row for the current release", key)
 		}
 	case release.KindID:
-		stored, _ := c.state.ContentOf(tenant, release.FilesDir(dir, place.Key), model.MaxReleaseFiles)
-		found := release.Describe(dir, r.Name, stored.Files)
-		if found.Id != place.Key || found.Id != r.Id || found.Files != r.Files || found.SizeBytes != r.SizeBytes {
+		found := &messages.Release{}
+		stored := tenant + "\x00" + release.FilesDir(dir, place.Key)
+		table.Files.Scan(&c.state, stored, "", func(name string, row *messages.FileRow) bool {
+			release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
+			return true
+		})
+		if r.Id != place.Key || !release.Intact(r, found) || c.state.Dropping(tenant, dir, r.Id) {
 			a.problem("release %q has %d files with %s instead of %d with %s", key, found.Files, found.Digest, r.Files,
 				r.Digest)
 		}

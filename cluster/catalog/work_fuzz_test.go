@@ -201,6 +201,19 @@ var costlyRequests = []func(m meter, dir string){
 		res := m.apply(offer(entries...))
 		require.True(m.t, res.Code != "" || len(res.Verdicts)+int(res.Id) == len(entries), "entries are skipped")
 	},
+	func(m meter, dir string) {
+		if m.readLink(&messages.LinkQuery{}) != nil {
+			return // a linked directory changes in one entry, which has higher limits
+		}
+		for _, cmd := range []*messages.Command{
+			publishFrom(dir, llm, "a"), changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a"),
+			changeRelease(messages.ChangeRelease_DELETE, llm, "a"),
+		} {
+			for step := 0; step < 200 && m.apply(cmd).Unfinished != ""; {
+				step++
+			}
+		}
+	},
 }
 
 // FuzzWork searches for a sequence of requests of which one is expensive, by the catalog's own counter.

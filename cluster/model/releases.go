@@ -7,7 +7,8 @@ const LatestRelease = "latest"
 
 // Limits of releases.
 const (
-	MaxReleaseFiles          = 10_000 // of a release, of the content that it replaces, and of a renamed directory
+	MaxReleaseFiles          = 1_000_000
+	MaxAtomicFiles           = 10_000 // of a renamed directory, and of a release in a linked one
 	MaxReleases              = 1_000  // of one directory
 	MaxReleaseNameBytes      = 128
 	MaxReleaseDirectoryBytes = 900
@@ -27,7 +28,7 @@ const (
 	ReasonReleasesFull   = "releases_full"   // conflict: MaxReleases
 	ReasonExpectFiles    = "expect_files"    // precondition_failed
 	ReasonIfCurrent      = "if_current"      // precondition_failed
-	ReasonTooManyFiles   = "too_many_files"  // too_large: MaxReleaseFiles
+	ReasonTooManyFiles   = "too_many_files"  // too_large: MaxReleaseFiles or MaxAtomicFiles
 )
 
 const (

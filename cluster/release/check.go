@@ -47,7 +47,7 @@ func checkFrom(dir, from string) error {
 	switch {
 	case from == "":
 		return nil
-	case overlap(dir, from):
+	case Overlap(dir, from):
 		return invalid("the staging directory and the directory of the release must not contain each other")
 	}
 	return model.CheckDirectory(from)
@@ -56,17 +56,29 @@ func checkFrom(dir, from string) error {
 // CheckMove returns invalid_argument for a malformed rename of a directory.
 func CheckMove(m *messages.MoveDirectory) error {
 	err := cmp.Or(model.CheckTenant(m.GetTenant()), model.CheckDirectory(m.GetFrom()), model.CheckDirectory(m.GetTo()))
-	if err == nil && overlap(m.From, m.To) {
+	if err == nil && Overlap(m.From, m.To) {
 		return invalid("a directory cannot be moved onto itself, into itself, or onto a directory that contains it")
 	}
 	return err
 }
 
-// overlap reports whether one directory contains the other. No directory contains a staging area.
-func overlap(a, b string) bool {
+// Overlap reports whether one directory contains the other. No directory contains a staging area.
+func Overlap(a, b string) bool {
 	return model.StagingOf(a) == model.StagingOf(b) && (strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 }
 
 func invalid(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "release", format, args...)
+}
+
+// Continued returns a PUBLISH or an ACTIVATE with only the fields that it uses, and with `continues`.
+func Continued(m *messages.ChangeRelease, continues string) *messages.ChangeRelease {
+	next := &messages.ChangeRelease{
+		Tenant: m.Tenant, Directory: m.Directory, Action: m.Action, Name: m.Name, IfCurrent: m.IfCurrent,
+		Continues: continues,
+	}
+	if m.Action == messages.ChangeRelease_PUBLISH {
+		next.From, next.ExpectFiles, next.Keep = m.From, m.ExpectFiles, m.Keep
+	}
+	return next
 }

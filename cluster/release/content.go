@@ -14,27 +14,26 @@ import (
 // MetaSHA256 is the user metadata in which a client may state the SHA-256 of a file, in hexadecimal.
 const MetaSHA256 = "sha256"
 
-// selfChecked is the CRC-32C of every file that ends with the CRC-32C of its other bytes.
-const selfChecked = 0x48674bc7
-
-// statedHash returns the hash that the writer of a file or the S3 server has recorded, or "".
-func statedHash(row *messages.FileRow) string {
-	return cmp.Or(row.Meta[MetaSHA256], row.Digests.ETag())
+// hashOf returns the SHA-256 that the server has verified, or else a hash that the writer or S3 has recorded, or "".
+func hashOf(row *messages.FileRow) string {
+	d := row.Digests
+	if len(d.GetSha256()) == 0 && len(d.GetPartsSha256()) > 0 {
+		return fmt.Sprintf("parts %x", d.PartsSha256)
+	}
+	return cmp.Or(fmt.Sprintf("%x", d.GetSha256()), row.Meta[MetaSHA256], d.ETag())
 }
 
 // ContentID returns 40 hex digits that two files of releases share only if their content is equal. Equal files without
-// a stated hash have different ids if they were uploaded separately.
+// a hash have different ids if they were uploaded separately.
 func ContentID(row *messages.FileRow) string {
-	origin := cmp.Or(statedHash(row), strconv.FormatUint(cmp.Or(row.SharedCharge, row.Version), 10))
+	origin := cmp.Or(hashOf(row), strconv.FormatUint(cmp.Or(row.SharedCharge, row.Version), 10))
 	if row.SizeBytes == 0 {
 		origin = ""
 	}
 	return Hash(fmt.Sprint(row.SizeBytes, row.Crc32C), origin)
 }
 
-// MayDiffer reports whether two files differ in size, checksum or stated hash, or have a checksum that proves nothing.
+// MayDiffer reports whether nothing shows that two files of releases have the same content.
 func MayDiffer(a, b *messages.FileRow) bool {
-	stated := statedHash(a) != "" && len(statedHash(a)) == len(statedHash(b))
-	return a.SizeBytes != b.SizeBytes || a.Crc32C != b.Crc32C ||
-		(stated || a.Crc32C == selfChecked) && ContentID(a) != ContentID(b)
+	return !messages.EqualContent(a, b) && ContentID(a) != ContentID(b)
 }

@@ -24,7 +24,7 @@ func TestContent_IsNotIdentifiedBySizeAndChecksumAlone(t *testing.T) {
 		sameID, differ bool
 	}{
 		"shared":                  {file(zarr, 1, ""), file(zarr, 1, ""), true, false},
-		"uploaded twice":          {file(7, 1, ""), file(7, 2, ""), false, false},
+		"uploaded twice":          {file(7, 1, ""), file(7, 2, ""), false, true},
 		"another checksum":        {file(7, 1, "a"), file(8, 1, "a"), false, true},
 		"ends with its checksum":  {file(zarr, 1, ""), file(zarr, 2, ""), false, true},
 		"the same stated hash":    {file(zarr, 1, "a"), file(zarr, 2, "a"), true, false},

@@ -57,20 +57,16 @@ func FromRecord(dir string, row *messages.FileRow) *messages.Release {
 	}
 }
 
-// Describe returns the release that has these files. Their paths are relative, and in byte order.
-func Describe(dir, name string, files []*messages.ListedFile) *messages.Release {
-	r := &messages.Release{Directory: dir, Name: name, Files: uint64(len(files))}
-	sum := sha256.New()
-	var buf []byte
-	for _, f := range files {
-		buf = append(append(buf[:0], f.Path...), 0)
-		buf = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(buf, f.Row.SizeBytes), f.Row.Crc32C)
-		sum.Write(buf)
-		r.SizeBytes += f.Row.SizeBytes
-	}
-	r.Digest = "sha256:" + hex.EncodeToString(sum.Sum(nil))
-	r.Id = Hash(dir, name, r.Digest)
-	return r
+// AddFile adds a file to the totals and the digest of a release. Paths are relative, and must come in byte order.
+func AddFile(r *messages.Release, f *messages.ListedFile) {
+	buf := binary.BigEndian.AppendUint64([]byte(r.Digest+"\x00"+f.Path+"\x00"), f.Row.SizeBytes)
+	sum := sha256.Sum256(binary.BigEndian.AppendUint32(buf, f.Row.Crc32C))
+	r.Files, r.SizeBytes, r.Digest = r.Files+1, r.SizeBytes+f.Row.SizeBytes, "sha256:"+hex.EncodeToString(sum[:])
+}
+
+// Intact reports whether the files that were added to found have the totals and the digest of a release.
+func Intact(r, found *messages.Release) bool {
+	return r.Files > 0 && found.Files == r.Files && found.SizeBytes == r.SizeBytes && found.Digest == r.Digest
 }
 
 // Hash returns 40 hex digits that identify some texts without NUL.

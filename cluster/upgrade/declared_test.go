@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "13 7299a05a38b85170"
+const recordedSchema = "13 30298a6eb6c1774e"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool
@@ -46,6 +46,8 @@ func TestFormat_ChangesWithTheCommandsAndRows(t *testing.T) {
 	s, rows := schema{}, messages.File_messages_rows_proto.Messages()
 	s.add((&messages.Command{}).ProtoReflect().Descriptor())
 	s.add((&messages.EventRow{}).ProtoReflect().Descriptor())
+	s.add((&messages.ActivationRow{}).ProtoReflect().Descriptor())
+	s.add((&messages.DroppedReleaseRow{}).ProtoReflect().Descriptor())
 	for i := range rows.Len() {
 		s.add(rows.Get(i))
 	}

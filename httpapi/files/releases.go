@@ -16,7 +16,9 @@ import (
 
 // Releases returns the service for the releases of the request's tenant.
 func Releases(c *request.Call) releases.Service {
-	return releases.Service{Store: c.Env.Gateway, Tenant: c.Tenant(), Turns: c.Env.ReleaseTurns}
+	return releases.Service{
+		Store: c.Env.Gateway, Tenant: c.Tenant(), Turns: c.Env.ReleaseTurns, StepTimeout: c.Env.Config.RequestTimeout,
+	}
 }
 
 func describeRelease(r *messages.Release) api.Release {
@@ -73,7 +75,7 @@ func Publish(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	r, err := Releases(c).Publish(c.Context(), p)
+	r, err := Releases(c).Publish(c.BaseContext(), p)
 	return answerRelease(c, fasthttp.StatusCreated, r, err)
 }
 
@@ -84,7 +86,7 @@ func Activate(c *request.Call) error {
 	if f.Err != nil {
 		return f.Err
 	}
-	r, err := Releases(c).Activate(c.Context(), dir, name, condition)
+	r, err := Releases(c).Activate(c.BaseContext(), dir, name, condition)
 	return answerRelease(c, fasthttp.StatusOK, r, err)
 }
 

@@ -3,17 +3,24 @@ package links
 import (
 	"context"
 
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
 const (
 	incomplete = "not all files of the release have arrived; it is tried again"
 	isCurrent  = "the receiving cluster keeps this release until the next one has arrived"
+	tooMany    = "the release has too many files for a link; only its plain files are sent"
 )
 
 // sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first
 // file with a problem holds the release.
 func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
+	if release.FromRecord("", record.entry.Row).GetFiles() > model.MaxAtomicFiles {
+		record.done(tooMany)
+		return nil
+	}
 	query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.entry.Path}}
 	for more := true; more; more = query.After != "" {
 		page, err := l.from.query(ctx, query)

@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -22,6 +24,8 @@ type Service struct {
 	Store  Store
 	Tenant string
 	Turns  Turns
+	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
+	StepTimeout time.Duration
 }
 
 // Publication is a request to publish a release.
@@ -37,7 +41,25 @@ func (s Service) change(
 	ctx context.Context, action messages.ChangeRelease_Action, dir string, m *messages.ChangeRelease,
 ) (*messages.CommandResult, error) {
 	m.Tenant, m.Action, m.Directory, m.From = s.Tenant, action, model.AsDirectory(dir), model.AsDirectory(m.From)
-	switch action {
+	res, err := s.step(ctx, m)
+	for err == nil && res.GetUnfinished() != "" {
+		res, err = s.step(ctx, release.Continued(m, res.Unfinished))
+		if err != nil && (model.ReasonOf(err) == "" || model.CodeOf(err) == model.CodeOverloaded) {
+			return nil, model.Errorf(model.CodeOutcomeUnknown, "release",
+				"the change has begun, and the cluster continues it; repeat the request to wait for it: %v", err)
+		}
+	}
+	return res, err
+}
+
+// step logs one command.
+func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages.CommandResult, error) {
+	if s.StepTimeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.StepTimeout)
+		defer cancel()
+	}
+	switch m.Action {
 	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE: // one row
 	default:
 		done, err := s.takeTurn(ctx, s.Turns.Changes)
@@ -52,7 +74,8 @@ func (s Service) change(
 // Publish creates a release, makes the directory equal to it, makes it current, and removes the staged files. A repeat
 // returns the existing release, and does not change which one is current.
 //
-// Errors: conflict (release_exists, staged_tier, releases_full), precondition_failed (expect_files, if_current),
+// Errors: conflict (release_exists, staged_tier, releases_full, file_unreadable, directory_changed), overloaded
+// (directory_busy), precondition_failed (expect_files, if_current),
 // not_found (empty_directory, no_staging), too_large (too_many_files), quota_exceeded.
 func (s Service) Publish(ctx context.Context, p Publication) (*messages.Release, error) {
 	res, err := s.change(ctx, messages.ChangeRelease_PUBLISH, p.Directory, &messages.ChangeRelease{

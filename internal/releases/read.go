@@ -3,7 +3,6 @@ package releases
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -166,7 +165,7 @@ type Difference struct {
 	Changes  []Change
 }
 
-// Diff compares two releases of a directory by the sizes and checksums of their files.
+// Diff compares two releases of a directory by release.MayDiffer.
 func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, err error) {
 	if d.From, err = s.Get(ctx, dir, from); err != nil {
 		return Difference{}, err
@@ -179,36 +178,57 @@ func (s Service) Diff(ctx context.Context, dir, from, to string) (d Difference, 
 		return Difference{}, err
 	}
 	defer done()
-	old, err := s.allFiles(ctx, d.From)
-	if err != nil {
-		return Difference{}, err
-	}
-	now, err := s.allFiles(ctx, d.To)
-	if err != nil {
-		return Difference{}, err
-	}
-	before := make(map[string]*messages.FileRow, len(old))
-	for _, f := range old {
-		before[f.Path] = f.Row
-	}
+	old, now := &cursor{release: d.From}, &cursor{release: d.To}
 	note := func(f *messages.ListedFile, kind string) {
 		d.Changes = append(d.Changes, Change{strings.TrimPrefix(f.Path, d.To.Directory), kind, f.Row.SizeBytes})
 	}
-	for _, f := range now {
-		if was := before[f.Path]; was == nil {
-			note(f, Added)
-		} else if release.MayDiffer(was, f.Row) {
-			note(f, Changed)
+	for len(d.Changes) <= maxChanges {
+		switch err := cmp.Or(s.fill(ctx, old), s.fill(ctx, now)); {
+		case err != nil:
+			return Difference{}, err
+		case len(old.files)+len(now.files) == 0:
+			return d, nil
+		case len(now.files) == 0 || len(old.files) > 0 && old.files[0].Path < now.files[0].Path:
+			note(old.take(), Removed)
+		case len(old.files) == 0 || now.files[0].Path < old.files[0].Path:
+			note(now.take(), Added)
+		default:
+			if was, f := old.take().Row, now.take(); release.MayDiffer(was, f.Row) {
+				note(f, Changed)
+			}
 		}
-		delete(before, f.Path)
 	}
-	for _, f := range old {
-		if before[f.Path] != nil {
-			note(f, Removed)
+	return Difference{}, model.Errorf(model.CodeTooLarge, "diff",
+		"the releases differ in more than %d files; compare their listings instead", maxChanges)
+}
+
+// maxChanges bounds the memory of a Difference.
+const maxChanges = 100_000
+
+// cursor holds one page of a release's files at a time.
+type cursor struct {
+	release *messages.Release
+	files   []*messages.ListedFile
+	after   string
+	ended   bool
+}
+
+// fill reads pages until a cursor has a file, or the release has no more.
+func (s Service) fill(ctx context.Context, c *cursor) error {
+	for len(c.files) == 0 && !c.ended {
+		page, err := s.ListFiles(ctx, c.release, &messages.List{After: c.after})
+		if err != nil {
+			return err
 		}
+		c.files, c.after, c.ended = page.Files, page.Next, page.Next == ""
 	}
-	slices.SortFunc(d.Changes, func(a, b Change) int { return cmp.Compare(a.Path, b.Path) })
-	return d, nil
+	return nil
+}
+
+func (c *cursor) take() *messages.ListedFile {
+	f := c.files[0]
+	c.files = c.files[1:]
+	return f
 }
 
 // Locate returns the directory and the id of the release that has a stored path, and the path that users see. For any

@@ -13,7 +13,7 @@ const turnTimeout = 10 * time.Second
 
 // Turns limits the requests of one node whose cost grows with the size of a directory. The zero value has no limits.
 type Turns struct {
-	Changes  Pool // commands that block the catalog for up to model.MaxReleaseFiles files
+	Changes  Pool // commands that block the catalog for up to model.MaxAtomicFiles files
 	Listings Pool // reads that hold more than a page of files in memory
 }
 

@@ -14,7 +14,7 @@ import (
 type largeStore struct{}
 
 func (largeStore) List(context.Context, *messages.List) (*messages.ListReply, error) {
-	return &messages.ListReply{Releases: []*messages.Release{{Files: model.MaxReleaseFiles}}}, nil
+	return &messages.ListReply{Releases: []*messages.Release{{Files: model.MaxAtomicFiles}}}, nil
 }
 
 func (largeStore) ChangeRelease(context.Context, *messages.ChangeRelease) (*messages.CommandResult, error) {
@@ -51,7 +51,7 @@ func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
 			"discard":  s.Discard(ctx, "/s"),
 			"rename":   failure(s.MoveDirectory(ctx, "/m", "/n", false)),
 			"diff":     failure(s.Diff(ctx, "/m", "a", "b")),
-			"list":     failure(s.AllFiles(ctx, &messages.Release{Files: model.MaxReleaseFiles})),
+			"list":     failure(s.AllFiles(ctx, &messages.Release{Files: model.MaxAtomicFiles})),
 		} {
 			if tenant == "busy" {
 				assert.Equal(t, model.CodeOverloaded, model.CodeOf(err), name)

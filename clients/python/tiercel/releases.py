@@ -74,7 +74,7 @@ class Releases:
     ) -> Release:
         """Publishes a release and makes it current. It is safe to repeat the call.
 
-        The files below `source` replace the content of the directory in one step. Without `source`, the present content
+        The files below `source` replace the content of the directory. Without `source`, the present content
         gets the name. Raises Conflict if the name exists with other content. Raises PreconditionFailed unless the
         current release is `if_current` ("" for none) and there are `expect_files` files. `keep` exempts the release
         from keep_releases.

@@ -10,6 +10,7 @@ type Entry struct {
 	Index  uint64
 	Cmd    *messages.Command
 	ByRule bool // Cmd stands for a deletion by a lifecycle rule
+	Linked bool // Cmd changes a directory that overlaps a link
 }
 
 // UniqueID returns a positive number that other entries are unlikely to have, even after a restore.

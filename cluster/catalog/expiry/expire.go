@@ -44,6 +44,9 @@ func (c *State) ExpireAfter() time.Duration {
 	for _, pin := range c.ClusterRow.GetPins() {
 		by(pin.ExpiresAtMs)
 	}
+	if a := c.NextActivation(); a != nil {
+		by(a.DueMs)
+	}
 	if !proto.Equal(x.Totals, x.Reported) {
 		by(x.ReportedMs + core.ReportEveryMs)
 	}
@@ -55,12 +58,13 @@ func (c *State) expiryBusy() bool {
 	key, _ := c.Seek(dueRemove)
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.Clock
-	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked
+	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy()
 }
 
 // Expire does a bounded part of each kind of work that is due.
 func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult {
 	c.ClockChanged = true
+	c.ContinueReleases(e) // first, because an entry gives a path only one version
 	c.scanRows(core.ExpiryRowsPerEntry)
 	c.expireRows(e)
 	c.ExpirePins()

@@ -27,6 +27,9 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	if l := c.LinkOver(tenant, dir); limit == 0 || l != nil && !link.Writable(l.Row) { // the source decides
 		return nil
 	}
+	if c.Activation(tenant, dir) != nil {
+		return nil
+	}
 	return release.Surplus(c.SpareOldestUnsent(tenant, dir, c.Releases(tenant, dir)), limit)
 }
 

@@ -32,6 +32,11 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	if c.orphanPart(file) {
 		return refusal.New("link_upload_ended")
 	}
+	if m := e.Cmd.GetChangeRelease(); m != nil {
+		if e.Linked = c.overlapsLink(m.Tenant, m.Directory) || c.overlapsLink(m.Tenant, m.From); !e.Linked {
+			return c.ApplyLocal(e)
+		}
+	}
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.Cmd, file)
 	unit := c.beforeReleaseChange(e.Cmd.GetChangeRelease())
@@ -172,9 +177,6 @@ func (c *State) stampPath(e core.Entry, l *End, path string, row *messages.FileR
 	if row != nil {
 		stamp.Content = cmp.Or(row.LinkStamp.GetContent(),
 			table.Scramble(stamp.Origin+e.Index)^xxhash.Sum64String(path))
-		if place, isRecord := release.Parse(path); isRecord {
-			stamp.Content = c.releaseContent(l.Row.Scope.Tenant, release.FromRecord(place.Directory, row))
-		}
 		row.LinkStamp = stamp
 		c.SetRow(namespace.FileKey(l.Row.Scope.Tenant, path), row)
 	}
@@ -212,7 +214,7 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 // directory itself, which has no row. Written paths come before deleted ones.
 func (c *State) releasePaths(cmd *messages.Command) (tenant string, paths []string) {
 	add := func(from string, most int, to ...string) {
-		found, _ := c.ContentOf(tenant, from, most)
+		found, _ := c.AtomicContent(tenant, from, most)
 		for _, dir := range to {
 			for _, f := range slices.Concat(found.Files, found.Markers) {
 				paths = append(paths, dir+f.Path)
@@ -221,7 +223,7 @@ func (c *State) releasePaths(cmd *messages.Command) (tenant string, paths []stri
 	}
 	if move := cmd.GetMoveDirectory(); move != nil {
 		if tenant = move.Tenant; release.CheckMove(move) == nil {
-			add(move.From, model.MaxReleaseFiles, move.To, move.From)
+			add(move.From, model.MaxAtomicFiles, move.To, move.From)
 		}
 		return tenant, paths
 	}
@@ -235,12 +237,12 @@ func (c *State) releasePaths(cmd *messages.Command) (tenant string, paths []stri
 		return "", nil // they belong to one cluster
 	case messages.ChangeRelease_PUBLISH:
 		if m.From != "" {
-			add(m.From, model.MaxReleaseFiles, m.Directory, m.From)
+			add(m.From, model.MaxAtomicFiles, m.Directory, m.From)
 			add(m.Directory, releases.MaxReplacedFiles, m.Directory)
 		}
 	case messages.ChangeRelease_ACTIVATE:
 		if r := c.FindRelease(tenant, m.Directory, m.Name); r != nil {
-			add(release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles, m.Directory)
+			add(release.FilesDir(r.Directory, r.Id), model.MaxAtomicFiles, m.Directory)
 			add(m.Directory, releases.MaxReplacedFiles, m.Directory)
 		}
 	}

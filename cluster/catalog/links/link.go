@@ -66,6 +66,13 @@ func (c *State) LinkOver(tenant, path string) *End {
 	return c.findLink(func(s *messages.LinkScope) bool { return link.Covers(s, tenant, path) })
 }
 
+// overlapsLink reports whether a link replicates some path below a directory, which may be empty.
+func (c *State) overlapsLink(tenant, dir string) bool {
+	return dir != "" && model.StagingOf(dir) == "" && c.findLink(func(s *messages.LinkScope) bool {
+		return link.Overlap(s, &messages.LinkScope{Tenant: tenant, Prefixes: []string{dir}})
+	}) != nil
+}
+
 func (c *State) linksOf(tenant string) (n int) {
 	for _, l := range c.Links {
 		if l.Row.Scope.Tenant == tenant {
@@ -161,6 +168,7 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 		return s.Name != scope.Name && (s.Id == scope.Id || link.Overlap(s, scope))
 	})
 	left, _ := c.Seek(table.IDKey(table.PrefixLinked, scope.Id))
+	busy := c.CheckIdle(scope.Tenant, scope.Prefixes...)
 	switch {
 	case old != nil && proto.Equal(old.Row.Scope, scope):
 		return &messages.CommandResult{Version: e.Index}
@@ -172,6 +180,8 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 		return refusal.New("link_exists", "link", scope.Name)
 	case other != nil:
 		return refusal.New("link_overlaps", "link", other.Row.Scope.Name)
+	case busy != nil: // its remaining steps would not be queued
+		return busy
 	case old != nil:
 		c.removeLink(old)
 	case len(c.Links) >= link.MaxLinks:
@@ -236,7 +246,8 @@ func (c *State) ExpireLinked(e core.Entry, key string) {
 		}
 		// Without a tombstone from the future, the next write would lose against the other cluster's copy of it.
 		if row := c.FileAt(key); !c.Older(row, link.TombstoneSeconds) || c.pendingAt(l, path) != nil ||
-			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) || l.preventsRefetch(row) {
+			link.InFuture(row.LinkStamp, e.Cmd.ProposedUnixMs) || l.preventsRefetch(row) ||
+			c.inCurrentRelease(l, path) {
 			return
 		}
 	}

@@ -105,12 +105,12 @@ func (c *State) dropAllIncomplete(l *End) {
 	}
 }
 
-// limitIncomplete notes that a file of a release was stored. After every model.MaxReleaseFiles of them it counts the
+// limitIncomplete notes that a file of a release was stored. After every model.MaxAtomicFiles of them it counts the
 // files of incomplete releases, and removes them all if they exceed link.MaxIncompleteFiles.
 func (c *State) limitIncomplete(l *End) {
 	key, tenant := l.root()+"n", l.Row.Scope.Tenant
 	value, _ := c.Value(key)
-	if uncounted, _ := strconv.Atoi(value); uncounted+1 < model.MaxReleaseFiles {
+	if uncounted, _ := strconv.Atoi(value); uncounted+1 < model.MaxAtomicFiles {
 		c.Set(key, strconv.Itoa(uncounted+1))
 		return
 	}

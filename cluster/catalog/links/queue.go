@@ -125,6 +125,7 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 			continue
 		case ack.Sent && p.Change == ack.Change:
 			c.queueLocks(e, l, ack.Path)
+			c.queueWithdrawn(l, ack.Path, p.SinceUnixMs)
 			continue
 		case ack.Sent:
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {

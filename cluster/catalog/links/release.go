@@ -152,7 +152,7 @@ func (c *State) stampDirectory(l *End, dir string, files []*messages.ListedFile,
 // same name, by which the other cluster shares them, too.
 func (c *State) stampReleaseFiles(l *End, r *messages.Release) []*messages.ListedFile {
 	scope, stored := l.Row.Scope, release.FilesDir(r.Directory, r.Id)
-	content, _ := c.ContentOf(scope.Tenant, stored, model.MaxReleaseFiles)
+	content, _ := c.ContentOf(scope.Tenant, stored, model.MaxAtomicFiles)
 	for _, f := range content.Files {
 		name := f.Row.LinkStamp.GetContent()
 		if name == 0 {

@@ -6,7 +6,6 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
-	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -20,23 +19,14 @@ func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 	place, _ := release.Parse(in.Path)
 	if place.Kind != release.KindFile || in.Row == nil || release.IsMarker(in.Path) ||
 		model.StagingOf(place.Directory+place.Relative) != "" ||
-		!c.Exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) {
+		!c.Exists(l.incompleteKey(release.FilesDir(place.Directory, place.Key))) ||
+		c.Dropping(l.Row.Scope.Tenant, place.Directory, place.Key) {
 		return false
 	}
 	if c.Exists(namespace.FileKey(l.Row.Scope.Tenant, release.IDPath(place.Directory, place.Key))) {
 		return local.Lost && link.HasContent(local.Row, in)
 	}
 	return local.Lost || !link.HasContent(local.Row, in)
-}
-
-// releaseContent combines the names of the content of a release's stored files. Two releases may have the same id and
-// other content, because checksums do not identify it.
-func (c *State) releaseContent(tenant string, r *messages.Release) (sum uint64) {
-	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
-	for _, f := range stored.Files {
-		sum = table.Scramble(sum + f.Row.LinkStamp.GetContent())
-	}
-	return sum
 }
 
 // maxSearchedReleases limits the releases in which an offered file is looked for.

@@ -37,15 +37,12 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 	}
 	r := release.FromRecord(dir, in.Row)
 	files, complete := c.completeFiles(tenant, r)
-	if complete && link.Replaces(in.Stamp, local) && c.releaseContent(tenant, r) != in.Stamp.Content {
-		return c.makeWayFor(e, l, in, local, r)
-	}
 	if !complete {
 		return messages.LinkVerdict_LINK_INCOMPLETE
 	}
 	activation, old := in.Stamp.Activation, c.FindRelease(tenant, dir, r.Name)
 	activates := activation != nil && link.Compare(activation, c.floorAt(l, dir)) >= 0
-	var change releases.ContentChange
+	var change contentChange
 	var losers []*messages.ListedFile
 	var refused *messages.CommandResult
 	if activates {
@@ -56,9 +53,9 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 		losers = append(losers, c.losingFiles(tenant, old)...)
 	}
 	if old == nil {
-		change.Rows += 3 // the record, the id row, and the row that names the current release
+		change.more.Files += 3 // the record, the id row, and the row that names the current release
 	}
-	if refused != nil || !c.roomForLosers(tenant, losers, quota.Usage{Bytes: change.Bytes, Files: change.Rows}) ||
+	if refused != nil || !c.roomForLosers(tenant, losers, change.more) ||
 		old == nil && len(c.KeysBelow(namespace.FileKey(tenant, release.NamePath(dir, "")))) >= model.MaxReleases {
 		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
@@ -79,47 +76,33 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 	return messages.LinkVerdict_LINK_DONE
 }
 
-// makeWayFor removes a release that has the id of an incoming one and other content, because their files have the same
-// stored paths. The plain files stay until the incoming release is complete.
-func (c *State) makeWayFor(
-	e core.Entry, l *End, in, local *messages.LinkEntry, r *messages.Release,
-) messages.LinkVerdict {
-	tenant := l.Row.Scope.Tenant
-	old := c.FindRelease(tenant, r.Directory, r.Name)
-	if old.GetId() != r.Id {
-		c.dropIncomplete(l, release.FilesDir(r.Directory, r.Id))
-		return messages.LinkVerdict_LINK_INCOMPLETE
-	}
-	if link.MayHaveMissed(l.Row, in.Stamp, local.Stamp) {
-		losers := c.losingFiles(tenant, old)
-		if !c.roomForLosers(tenant, losers, quota.Usage{}) {
-			return messages.LinkVerdict_LINK_NO_QUOTA
-		}
-		c.keepLosers(e, l, losers)
-	}
-	c.DeleteRelease(e, tenant, old)
-	c.dequeue(l, in.Path)
-	c.NoteRemoval(e, tenant)
-	return messages.LinkVerdict_LINK_INCOMPLETE
-}
-
 // completeFiles returns the stored files of a release, and reports whether they are all of them, and readable.
 func (c *State) completeFiles(tenant string, r *messages.Release) ([]*messages.ListedFile, bool) {
-	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
-	found := release.Describe(r.Directory, r.Name, stored.Files)
-	return stored.Files, found.Id == r.Id && found.Digest == r.Digest && found.Files == r.Files && r.Files > 0 &&
-		found.SizeBytes == r.SizeBytes &&
+	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxAtomicFiles)
+	found := &messages.Release{}
+	for _, f := range stored.Files {
+		release.AddFile(found, f)
+	}
+	owner := c.FindRelease(tenant, r.Directory, r.Id)
+	return stored.Files, release.Intact(r, found) && (owner == nil || owner.Name == r.Name) &&
+		!c.Dropping(tenant, r.Directory, r.Id) &&
 		!slices.ContainsFunc(stored.Files, func(f *messages.ListedFile) bool { return c.Unreadable(f.Row) })
 }
 
-// planActivation is PlanContent for the paths that have no newer change. It also returns the plain files that the
+// contentChange makes a directory equal to a release.
+type contentChange struct {
+	files   []releases.PlannedFile
+	removed []*messages.ListedFile
+	more    quota.Usage
+}
+
+// planActivation plans the changes of the paths that have no newer one. It also returns the plain files that the
 // activation replaces and may not have known.
 func (c *State) planActivation(
 	l *End, dir string, files []*messages.ListedFile, activation *messages.LinkStamp,
-) (change releases.ContentChange, losers []*messages.ListedFile, refused *messages.CommandResult) {
+) (change contentChange, losers []*messages.ListedFile, refused *messages.CommandResult) {
 	tenant := l.Row.Scope.Tenant
-	all, refused := c.PlanContent(tenant, dir, files)
-	change.Dir = dir
+	present, refused := c.ContentOf(tenant, dir, releases.MaxReplacedFiles)
 	replaced := func(path string, unchanged bool) (*messages.LinkEntry, bool) {
 		local := c.linkEntry(l, dir+path)
 		if !link.Replaces(activation, local) {
@@ -131,19 +114,23 @@ func (c *State) planActivation(
 		}
 		return local, true
 	}
-	for _, f := range all.Files {
-		if local, ok := replaced(f.Path, f.Unchanged); ok {
-			if f.Unchanged = f.Unchanged && !local.Lost; !f.Unchanged {
-				change.Rows += 1 - c.FreedBy(tenant, local.Path, f.Plain).Files
-				change.Bytes += quota.ChargeSharedMeta(f.Row.Meta)
-			}
-			change.Files = append(change.Files, f)
+	inRelease := make(map[string]bool, len(files))
+	for _, f := range files {
+		inRelease[f.Path] = true
+		plain := c.FileAt(namespace.FileKey(tenant, dir+f.Path))
+		same := releases.SameFile(plain, f.Row)
+		if local, ok := replaced(f.Path, same); ok {
+			p := releases.PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: same && !local.Lost}
+			change.files, change.more = append(change.files, p), change.more.Plus(c.ChargeToWrite(tenant, dir, p))
 		}
 	}
-	for _, f := range all.Removed {
+	for _, f := range present.Files {
+		if inRelease[f.Path] {
+			continue
+		}
 		if _, ok := replaced(f.Path, false); ok {
-			change.Removed = append(change.Removed, f)
-			change.Rows += c.RowsToRemove(tenant, dir+f.Path, f.Row)
+			change.removed = append(change.removed, f)
+			change.more.Files += c.RowsToRemove(tenant, dir+f.Path, f.Row)
 		}
 	}
 	return change, losers, refused
@@ -151,18 +138,16 @@ func (c *State) planActivation(
 
 // applyActivation carries out the plan of an activation of the other cluster.
 func (c *State) applyActivation(
-	e core.Entry, l *End, r *messages.Release, change releases.ContentChange, activation *messages.LinkStamp,
+	e core.Entry, l *End, r *messages.Release, change contentChange, activation *messages.LinkStamp,
 ) {
 	tenant := l.Row.Scope.Tenant
 	var files []*messages.ListedFile
-	for _, f := range change.Files {
-		if c.ShareCharge(e, tenant, f.Row) {
-			c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Id)+f.Path), f.Row)
-		}
+	for _, f := range change.files {
+		c.WritePlain(e, tenant, r, f)
 		files = append(files, &messages.ListedFile{Path: f.Path, Row: f.Row})
 	}
-	c.ReplaceContent(e, tenant, change)
-	for _, f := range change.Removed {
+	for _, f := range change.removed {
+		c.RemoveFile(e, tenant, r.Directory+f.Path, f.Row)
 		c.dequeue(l, r.Directory+f.Path)
 	}
 	c.stampDirectory(l, r.Directory, files, activation)
@@ -207,7 +192,7 @@ func (c *State) receiveDeletedRelease(e core.Entry, l *End, in *messages.LinkEnt
 
 // losingFiles returns the files of a release that has lost a conflict, at the paths of its name.
 func (c *State) losingFiles(tenant string, r *messages.Release) []*messages.ListedFile {
-	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxReleaseFiles)
+	stored, _ := c.ContentOf(tenant, release.FilesDir(r.Directory, r.Id), model.MaxAtomicFiles)
 	for _, f := range stored.Files {
 		f.Path = r.Directory + "@" + r.Name + "/" + f.Path
 	}

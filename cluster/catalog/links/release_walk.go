@@ -48,6 +48,34 @@ func (c *State) queueLocks(e core.Entry, l *End, path string) {
 	}
 }
 
+// queueWithdrawn queues the deletions of the plain files of a current release that has been sent. A restored receiver
+// lacks their tombstones, so the release has created them again. It does nothing for other paths.
+func (c *State) queueWithdrawn(l *End, path string, since int64) {
+	place, isRecord := release.Parse(path)
+	tenant, dir := l.Row.Scope.Tenant, place.Directory
+	if !isRecord || c.CurrentName(tenant, dir) != place.Key || !c.Has(l.tombstoneKey(dir)) {
+		return
+	}
+	r := c.FindRelease(tenant, dir, place.Key)
+	stored, _ := c.ContentOf(tenant, release.FilesDir(dir, r.Id), model.MaxAtomicFiles)
+	for _, f := range stored.Files {
+		path := dir + f.Path
+		if c.Exists(l.tombstoneKey(path)) && c.pendingAt(l, path) == nil && !c.linkEntry(l, path).Stamp.GetPublished() {
+			c.enqueueCopy(l, path, nil, since)
+		}
+	}
+}
+
+// inCurrentRelease reports whether sending a current release again would create a path.
+func (c *State) inCurrentRelease(l *End, path string) bool {
+	floor, dir := c.floorOver(l, path)
+	if floor == nil {
+		return false
+	}
+	r := c.FindRelease(l.Row.Scope.Tenant, dir, model.LatestRelease)
+	return r != nil && c.Exists(namespace.FileKey(l.Row.Scope.Tenant, release.FilePath(r, path)))
+}
+
 // foundState returns the state to queue for a path on which a walk found a difference: that of the path itself, or of
 // the release that carries it.
 func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntry {
@@ -78,7 +106,7 @@ func (c *State) stampCurrentRelease(e core.Entry, l *End, dir string) {
 	tenant := l.Row.Scope.Tenant
 	r := c.FindRelease(tenant, dir, model.LatestRelease)
 	if r == nil || model.CheckReleaseDirectory(dir) != nil || c.LinkOver(tenant, dir) != l ||
-		c.Exists(l.floorKey(dir)) {
+		c.Exists(l.floorKey(dir)) || r.Files > model.MaxAtomicFiles {
 		return
 	}
 	activation := &messages.LinkStamp{

@@ -96,10 +96,23 @@ func (c *State) HoldsAt(id, first uint64, extents []*messages.Extent) bool {
 	return slices.EqualFunc(c.Manifest(id, first, len(extents)), extents, table.SameRow)
 }
 
-// Unreadable reports whether content of a file is lost, or in a volume all of whose copies are damaged.
+// Unreadable reports whether content of a file is lost, or in a volume all of whose copies are damaged. It reads a
+// manifest once for each log entry, because any number of files may share it.
 func (c *State) Unreadable(row *messages.FileRow) bool {
-	return slices.ContainsFunc(c.Extents(row), func(e *messages.Extent) bool {
-		v := c.VolumeByID[e.Volume]
-		return v != nil && (storage.ExtentState(v.Row, e) == storage.ExtentLost || compaction.Damaged(v.Row))
-	})
+	if row.Manifest == 0 {
+		return slices.ContainsFunc(row.Extents, c.ExtentUnreadable)
+	}
+	if c.UnreadableManifests == nil {
+		c.UnreadableManifests = map[uint64]bool{}
+	}
+	if _, known := c.UnreadableManifests[row.Manifest]; !known {
+		c.UnreadableManifests[row.Manifest] = slices.ContainsFunc(c.Extents(row), c.ExtentUnreadable)
+	}
+	return c.UnreadableManifests[row.Manifest]
+}
+
+// ExtentUnreadable is Unreadable for one extent.
+func (c *State) ExtentUnreadable(e *messages.Extent) bool {
+	v := c.VolumeByID[e.Volume]
+	return v != nil && (storage.ExtentState(v.Row, e) == storage.ExtentLost || compaction.Damaged(v.Row))
 }

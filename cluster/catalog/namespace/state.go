@@ -29,6 +29,8 @@ type State struct {
 	// LastRemoval is the index of the newest command that deleted or renamed a client's file, or the index at which
 	// this catalog was loaded. It is not part of the state.
 	LastRemoval uint64
+	// UnreadableManifests has the results of Unreadable since this entry began. It is not part of the state.
+	UnreadableManifests map[uint64]bool
 
 	Versioning map[string]map[string]*messages.VersioningRow // by tenant and prefix; never changed in place
 	Lifecycle  map[string]lifecycle.Rules                    // by tenant

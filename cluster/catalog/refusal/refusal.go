@@ -74,6 +74,15 @@ var refusals = map[Reason]refusal{
 	"release_unreadable": {model.CodeConflict,
 		"the release {release} exists, but some of its content cannot be read; start the workers that are down, " +
 			"choose another name, or delete it first with 'tiercel release rm'"},
+	"file_unreadable": {model.CodeConflict,
+		"{path} is lost, or on a volume without an intact copy, so its release cannot become the current one; " +
+			"'tiercel replication files' lists such files; store them again and publish"},
+	"directory_busy": {model.CodeOverloaded,
+		"the release {release} of {directory} is being published or activated; try again when that has finished"},
+	"directory_changed": {model.CodeConflict,
+		"{directory} changed while it was being published; publish again when all writers have finished"},
+	"activation_ended": {model.CodeConflict,
+		"the activation of {release} was rejected, or another one has followed it; see 'tiercel release ls'"},
 	"long_path": {model.CodeInvalidArgument,
 		"the path of {path} would become too long; shorten it first"},
 	"directory_exists": {model.CodeConflict,
@@ -92,7 +101,8 @@ var refusals = map[Reason]refusal{
 			"POST /releases/staging; stage the files again"},
 	model.ReasonEmptyDirectory: {model.CodeNotFound, "{directory} has no files"},
 	model.ReasonReleaseExists: {model.CodeConflict,
-		"the release {release} exists with other content; choose another name, or delete it first"},
+		"the release {release} exists with other content, or with files that were uploaded separately; " +
+			"choose another name, or delete it first"},
 	model.ReasonStagedTier: {model.CodeConflict,
 		"{path} has tier {tier}, but a release of {directory} needs tier {needs_tier}; stage the files next to that " +
 			"directory ('tiercel put --release' and POST /releases/staging do), or change their tier first"},
@@ -106,7 +116,8 @@ var refusals = map[Reason]refusal{
 	model.ReasonIfCurrent: {model.CodePreconditionFailed,
 		"the current release is '{current}' (empty: there is none), which if_current excludes"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
-		"{directory} has more than {limit} files, which is the limit for one change; split the directory"},
+		"{directory} has more than {limit} files, or too much metadata for one change; split the directory. " +
+			"Renames and linked directories have a lower limit than other releases"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
 	"link_upload_ended": {model.CodeConflict,

@@ -2,6 +2,7 @@ package releases
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 
@@ -9,81 +10,85 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/storage"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
-// MaxReplacedFiles limits the content that a release replaces. It leaves room for other files next to a full release.
-const MaxReplacedFiles = 2 * model.MaxReleaseFiles
+const (
+	// MaxReplacedFiles limits the content that a release replaces in a linked directory.
+	MaxReplacedFiles = 2 * model.MaxAtomicFiles
+	// atomicRowBytes is the average size of key and row that a change in one entry may have at its limit of files.
+	atomicRowBytes = 640
+	pageRows       = 32
+)
 
-// Content is the current files below a directory. Paths are relative, and in byte order.
-type Content struct {
-	dir            string
-	Files, Markers []*messages.ListedFile
+// Page returns some current files and markers below a directory, from a relative path on. Paths are relative.
+// next is the `from` of the following page, or "" at the end.
+func (c *State) Page(tenant, dir, from string) (files []*messages.ListedFile, next string) {
+	root := namespace.FileKey(tenant, dir)[len(table.Files.Prefix):]
+	table.Files.Scan(c, root, root+from, func(name string, row *messages.FileRow) bool {
+		if path := name[len(root):]; len(files) == pageRows {
+			next = path
+		} else {
+			files = append(files, &messages.ListedFile{Path: path, Row: row})
+		}
+		return next == ""
+	})
+	return files, next
 }
+
+// Content is all pages of a directory.
+type Content struct{ Files, Markers []*messages.ListedFile }
 
 // ContentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers.
 func (c *State) ContentOf(tenant, dir string, most int) (Content, *messages.CommandResult) {
-	found, root := Content{dir: dir}, namespace.FileKey(tenant, dir)
-	fits := func() bool { return max(len(found.Files), len(found.Markers)) <= most }
-	c.Ascend(root, func(path, value string) bool {
-		f := &messages.ListedFile{Path: path, Row: &messages.FileRow{}}
-		if release.IsMarker("/" + path) {
-			found.Markers = append(found.Markers, f)
-		} else {
-			found.Files = append(found.Files, f)
+	return c.contentWithin(tenant, dir, most, math.MaxInt)
+}
+
+// AtomicContent is ContentOf for a directory that one entry is to change. It also limits the bytes of the rows.
+func (c *State) AtomicContent(tenant, dir string, most int) (Content, *messages.CommandResult) {
+	return c.contentWithin(tenant, dir, most, c.Work().Bytes+most*atomicRowBytes)
+}
+
+func (c *State) contentWithin(tenant, dir string, most, workBytes int) (found Content, _ *messages.CommandResult) {
+	for from, more := "", true; more; more = from != "" {
+		var files []*messages.ListedFile
+		files, from = c.Page(tenant, dir, from)
+		for _, f := range files {
+			if release.IsMarker(dir + f.Path) {
+				found.Markers = append(found.Markers, f)
+			} else {
+				found.Files = append(found.Files, f)
+			}
 		}
-		return c.Decode(root+path, value, f.Row) && fits()
-	})
-	if !fits() {
-		return Content{dir: dir}, refusal.New(model.ReasonTooManyFiles, "directory", dir, "limit", strconv.Itoa(most))
+		if max(len(found.Files), len(found.Markers)) > most || c.Work().Bytes > workBytes {
+			return Content{}, tooLarge(release.UserPath(dir), most)
+		}
 	}
 	return found, nil
 }
 
-// ContentChange makes a directory equal to a release.
-type ContentChange struct {
-	Dir     string
-	Files   []PlannedFile
-	Removed []*messages.ListedFile
-	Rows    int64 // by how many the tenant's file rows grow, at most
-	Bytes   int64 // by how many its charged bytes grow, at most
+func tooLarge(dir string, limit int) *messages.CommandResult {
+	return refusal.New(model.ReasonTooManyFiles, "directory", dir, "limit", strconv.Itoa(limit))
 }
 
-// PlannedFile is a file of the release, and the plain file at its path, which may be nil.
+// PlannedFile is a file of a release, and the plain file at its path, which may be nil.
 type PlannedFile struct {
 	Path       string // relative
 	Row, Plain *messages.FileRow
 	Unchanged  bool
 }
 
-// PlanContent compares a directory with the files of a release. It changes nothing.
-func (c *State) PlanContent(
-	tenant, dir string, files []*messages.ListedFile,
-) (ContentChange, *messages.CommandResult) {
-	present, refused := c.ContentOf(tenant, dir, MaxReplacedFiles)
-	change, plain := ContentChange{Dir: dir}, present.Files
-	for _, f := range files {
-		for ; len(plain) > 0 && plain[0].Path < f.Path; plain = plain[1:] {
-			change.Removed = append(change.Removed, plain[0])
-		}
-		p := PlannedFile{Path: f.Path, Row: f.Row}
-		if len(plain) > 0 && plain[0].Path == f.Path {
-			p.Plain, plain = plain[0].Row, plain[1:]
-		}
-		if p.Unchanged = SameFile(p.Plain, p.Row); !p.Unchanged {
-			change.Rows += 1 - c.FreedBy(tenant, dir+f.Path, p.Plain).Files
-			change.Bytes += quota.ChargeSharedMeta(f.Row.Meta)
-		}
-		change.Files = append(change.Files, p)
+// ChargeToWrite returns by how much WritePlain raises the tenant's usage, at most.
+func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
+	if f.Unchanged {
+		return quota.Usage{}
 	}
-	change.Removed = append(change.Removed, plain...)
-	for _, f := range change.Removed {
-		change.Rows += c.RowsToRemove(tenant, dir+f.Path, f.Row)
-	}
-	return change, refused
+	freed := c.FreedBy(tenant, dir+f.Path, f.Plain)
+	return quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1 - freed.Files}
 }
 
 // SameFile reports whether a row, which may be nil, has the attributes and the content of another. Equal checksums do
@@ -93,28 +98,29 @@ func SameFile(a, b *messages.FileRow) bool {
 		!maps.Equal(a.Meta, b.Meta) {
 		return false
 	}
+	return sameRecords(a, b)
+}
+
+func sameRecords(a, b *messages.FileRow) bool {
 	return a.SharedCharge != 0 && a.SharedCharge == b.SharedCharge || // compaction may have moved only one so far
 		a.Manifest == b.Manifest && slices.EqualFunc(a.Extents, b.Extents, func(x, y *messages.Extent) bool {
 			return storage.RecordAt(x) == storage.RecordAt(y)
 		})
 }
 
-// ReplaceContent carries out a planned change, as writes and deletes of clients would. The release's rows must have
-// passed ShareCharge.
-func (c *State) ReplaceContent(e core.Entry, tenant string, change ContentChange) {
-	for _, f := range change.Files {
-		if !f.Unchanged {
-			row := c.SharedCopy(e, f.Row)
-			row.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
-			c.AddVersion(e, tenant, change.Dir+f.Path, f.Plain, row)
-		} else { // lifecycle rules must not expire a part of the new content early
-			f.Plain.AgesFromMs = c.Clock.RunningMs
-			c.SetRow(namespace.FileKey(tenant, change.Dir+f.Path), f.Plain)
-		}
+// WritePlain makes a plain file equal to a stored file of a release, as the write of a client would.
+func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f PlannedFile) {
+	if c.ShareCharge(e, tenant, f.Row) {
+		c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Id)+f.Path), f.Row)
 	}
-	for _, f := range change.Removed {
-		c.RemoveFile(e, tenant, change.Dir+f.Path, f.Row)
+	if f.Unchanged { // lifecycle rules must not expire a part of the new content early
+		f.Plain.AgesFromMs = c.Clock.RunningMs
+		c.SetRow(namespace.FileKey(tenant, r.Directory+f.Path), f.Plain)
+		return
 	}
+	row := c.SharedCopy(e, f.Row)
+	row.ModifiedUnixMs = e.Cmd.ProposedUnixMs // tools that compare times must see a change
+	c.AddVersion(e, tenant, r.Directory+f.Path, f.Plain, row)
 }
 
 // SharedCopy returns a new version with the content and attributes of a row that has passed ShareCharge. Only large

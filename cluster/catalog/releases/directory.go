@@ -17,7 +17,7 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	if release.CheckMove(m) != nil {
 		return refusal.BadField("directory")
 	}
-	source, refused := c.ContentOf(m.Tenant, m.From, model.MaxReleaseFiles)
+	source, refused := c.AtomicContent(m.Tenant, m.From, model.MaxAtomicFiles)
 	if refused != nil {
 		return refused
 	}
@@ -26,7 +26,7 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		return refused
 	}
 	moves, targets := make([]*messages.MoveFile, len(files)), make([]*messages.FileRow, len(files))
-	more := quota.Usage{}
+	more, limit := quota.Usage{}, c.Work().Bytes+model.MaxAtomicFiles*atomicRowBytes
 	for i, f := range files {
 		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
 		if len(moves[i].To) > model.MaxStoredPathBytes {
@@ -37,6 +37,9 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 		}
 		targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
 		more = more.Plus(c.ChargeForMove(moves[i], f.Row, targets[i]))
+		if c.Work().Bytes > limit {
+			return tooLarge(m.To, model.MaxAtomicFiles)
+		}
 	}
 	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
 		return refused
@@ -59,7 +62,7 @@ func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.
 		return refusal.New(model.ReasonEmptyDirectory, "directory", m.From)
 	}
 	if !m.Overwrite {
-		if target, full := c.ContentOf(m.Tenant, m.To, model.MaxReleaseFiles); full != nil || len(target.Files) > 0 {
+		if target, full := c.AtomicContent(m.Tenant, m.To, model.MaxAtomicFiles); full != nil || len(target.Files) > 0 {
 			return refusal.New("directory_exists", "directory", m.To)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
-	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -16,8 +15,8 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		return refusal.BadField("release")
 	}
 	switch m.Action {
-	case messages.ChangeRelease_PUBLISH:
-		return c.publish(e, m)
+	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE:
+		return c.activate(e, m)
 	case messages.ChangeRelease_STAGE:
 		return c.beginStaging(e, m.Tenant, m.Directory)
 	case messages.ChangeRelease_DISCARD:
@@ -29,17 +28,12 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 	if r == nil || r.Deleted {
 		return noRelease(m.Directory, m.Name)
 	}
-	switch m.Action {
-	case messages.ChangeRelease_ACTIVATE:
-		if refused := c.checkCurrent(m); refused != nil && !r.Current {
-			return refused
-		}
-		if refused := c.activate(e, m.Tenant, r); refused != nil {
-			return refused
-		}
-	case messages.ChangeRelease_SET_KEEP:
+	switch a := c.Activation(m.Tenant, m.Directory); {
+	case m.Action == messages.ChangeRelease_SET_KEEP:
 		r.Keep = m.Keep
 		c.StoreRecord(e, m.Tenant, r)
+	case a != nil:
+		return busy(a)
 	default:
 		c.DeleteRelease(e, m.Tenant, r)
 	}
@@ -54,31 +48,6 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 		return nil
 	}
 	return refusal.New(model.ReasonIfCurrent, "current", current.GetName())
-}
-
-// activate makes a stored release the current one, and its directory equal to it. It does all or nothing.
-func (c *State) activate(e core.Entry, tenant string, r *messages.Release) *messages.CommandResult {
-	stored := release.FilesDir(r.Directory, r.Id)
-	content, refused := c.ContentOf(tenant, stored, model.MaxReleaseFiles)
-	if refused != nil {
-		return refused
-	}
-	change, refused := c.PlanContent(tenant, r.Directory, content.Files)
-	if refused != nil {
-		return refused
-	}
-	if refused := c.CheckQuota(tenant, quota.Usage{Bytes: change.Bytes, Files: change.Rows}); refused != nil {
-		return refused
-	}
-	for _, f := range content.Files {
-		if c.ShareCharge(e, tenant, f.Row) {
-			c.SetRow(namespace.FileKey(tenant, stored+f.Path), f.Row)
-		}
-	}
-	c.ReplaceContent(e, tenant, change)
-	c.SetCurrent(e, tenant, r.Directory, r.Name)
-	r.Current = true
-	return nil
 }
 
 // StoreRecord stores the record and the id row of a release whose files are stored.
@@ -138,12 +107,4 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 		c.SetRow(key, row)
 	}
 	c.DropUnleased(tenant, r)
-}
-
-// DropReleaseFiles removes the file rows of a release. A link may have stored more than a release can have.
-func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
-	stored := release.FilesDir(r.Directory, r.Id)
-	for _, path := range c.KeysBelow(namespace.FileKey(tenant, stored)) {
-		c.dropRecord(tenant, stored+path)
-	}
 }

@@ -1,7 +1,6 @@
 package releases
 
 import (
-	"slices"
 	"strconv"
 
 	"tiercel/cluster/catalog/core"
@@ -96,20 +95,4 @@ func (c *State) discardStaging(e core.Entry, tenant, area string) *messages.Comm
 		res.Id = 1
 	}
 	return res
-}
-
-// checkStaged refuses a directory that is empty, or in a staging area that is not open.
-func (c *State) checkStaged(tenant string, source Content) *messages.CommandResult {
-	if refused := c.CheckStaging(tenant, source.dir); refused != nil || len(source.Files) > 0 {
-		return refused
-	}
-	return refusal.New(model.ReasonEmptyDirectory, "directory", source.dir)
-}
-
-// removeStaged removes files that were published, and ends their staging area.
-func (c *State) removeStaged(e core.Entry, tenant string, source Content) {
-	for _, f := range slices.Concat(source.Files, source.Markers) {
-		c.RemoveFile(e, tenant, source.dir+f.Path, f.Row)
-	}
-	c.EndStaging(e, tenant, source.dir)
 }

@@ -30,6 +30,9 @@ var (
 	LifecycleRules   = declare[messages.LifecycleRule](PrefixLifecycle, small)
 	Links            = declare[messages.LinkRow](PrefixLink, small)
 
+	Activations     = declare[messages.ActivationRow]("Q/", small)
+	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
+
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)

@@ -199,7 +199,7 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 	}
 	r.hashes.Store(item.target, local.sha256)
 	hash, hashed := old.Meta[metaSHA256]
-	if r.repeat && hashed && hash != local.sha256 { // the server compares only sizes and CRCs
+	if r.repeat && hashed && hash != local.sha256 { // the server would reject it after the upload
 		r.tally.fail(item.name, r.nameTaken())
 		r.tally.stop(nil)
 	}

@@ -1,0 +1,200 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// An activation carries out a PUBLISH or an ACTIVATE as a series of passes over directories (passes.go). If they exceed
+// the budget of the first log entry, its row is stored. The same command then continues it, or else Expire does.
+
+const (
+	// maxActivations limits the unfinished activations of a tenant.
+	maxActivations = 8
+	// abandonedAfterMs is the time without a command after which Expire continues an activation.
+	abandonedAfterMs = 5_000
+	// stepsPerBudget makes the entries of a long series short, because each of them delays all other commands.
+	stepsPerBudget = 10
+)
+
+type activation = messages.ActivationRow
+
+func rowName(tenant, dir string) string { return tenant + "\x00" + dir }
+
+// stepDone reports whether an entry has done its share of a long series.
+func (c *State) stepDone() bool {
+	w := c.Work()
+	return w.Rows >= table.BudgetRows/stepsPerBudget || w.Bytes >= table.BudgetBytes/stepsPerBudget
+}
+
+// Activation returns the unfinished activation of a directory, or nil.
+func (c *State) Activation(tenant, dir string) *messages.ActivationRow {
+	return table.Activations.Get(c, rowName(tenant, dir))
+}
+
+func (c *State) activationsOf(tenant string) (all []*activation) {
+	table.Activations.Scan(c, rowName(tenant, ""), "", func(_ string, a *activation) bool {
+		all = append(all, a)
+		return true
+	})
+	return all
+}
+
+// CheckIdle rejects directories that overlap the source or the target of an unfinished activation.
+func (c *State) CheckIdle(tenant string, dirs ...string) *messages.CommandResult {
+	for _, a := range c.activationsOf(tenant) {
+		if slices.ContainsFunc(dirs, func(dir string) bool {
+			return release.Overlap(dir, a.Request.Directory) || release.Overlap(dir, sourceOf(a))
+		}) {
+			return busy(a)
+		}
+	}
+	return nil
+}
+
+func busy(a *activation) *messages.CommandResult {
+	return refusal.New("directory_busy", "directory", a.Request.Directory, "release", a.Release.Name)
+}
+
+// sourceOf returns the directory that has the files of an activation when it begins.
+func sourceOf(a *activation) string {
+	if a.Request.Action == messages.ChangeRelease_ACTIVATE {
+		return storeOf(a)
+	}
+	return cmp.Or(a.Request.From, a.Request.Directory)
+}
+
+func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory, a.Release.Id) }
+
+// activate begins or continues a PUBLISH or an ACTIVATE.
+func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
+	request, publishes := release.Continued(m, ""), m.Action == messages.ChangeRelease_PUBLISH
+	if a := c.Activation(m.Tenant, m.Directory); proto.Equal(a.GetRequest(), request) {
+		a.DueMs = c.Clock.RunningMs + abandonedAfterMs
+		return c.step(e, a)
+	}
+	known := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	switch {
+	case m.Continues == "":
+	case m.Continues == known.GetId() && (publishes || known.Current): // another entry has finished it
+		return &messages.CommandResult{Version: e.Index, Release: known}
+	case !publishes: // beginning again could undo a newer release
+		return refusal.New("activation_ended", "release", m.Name)
+	}
+	a := &activation{Request: request, Release: known, Began: e.Index, DueMs: c.Clock.RunningMs + abandonedAfterMs}
+	if res := c.begin(e, a); res != nil {
+		return res
+	}
+	if refused := c.CheckIdle(m.Tenant, m.Directory, sourceOf(a)); refused != nil {
+		return refused
+	}
+	if all := c.activationsOf(m.Tenant); len(all) >= maxActivations {
+		return busy(all[0])
+	}
+	if e.Linked {
+		return c.runAtOnce(e, a)
+	}
+	return c.save(e, a, c.run(e, a, c.Exhausted))
+}
+
+// runAtOnce completes an activation in this entry, or rejects it. A link stamps a whole directory in one entry.
+func (c *State) runAtOnce(e core.Entry, a *activation) *messages.CommandResult {
+	m := a.Request
+	_, source := c.AtomicContent(m.Tenant, sourceOf(a), model.MaxAtomicFiles)
+	_, target := c.AtomicContent(m.Tenant, m.Directory, MaxReplacedFiles)
+	if refused := cmp.Or(source, target); refused != nil {
+		return refused
+	}
+	limit := c.Work().Bytes + 4*model.MaxAtomicFiles*atomicRowBytes // manifests are read, too
+	res := c.run(e, a, func() bool { return a.Pass < messages.ActivationRow_COPY && c.Work().Bytes > limit })
+	return cmp.Or(res, tooLarge(cmp.Or(m.From, m.Directory), model.MaxAtomicFiles))
+}
+
+// step continues a stored activation. The tenant's dropped files go first, so failed activations cannot pile up rows.
+func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
+	c.continueDrop(e, rowName(a.Request.Tenant, ""))
+	return c.save(e, a, c.run(e, a, c.stepDone))
+}
+
+// run advances an activation until it has a result, or until pause reports true. In that case it returns nil.
+func (c *State) run(e core.Entry, a *activation, pause func() bool) *messages.CommandResult {
+	for !pause() && c.Halted == nil {
+		p := c.passOf(e, a, pause)
+		files, next := c.Page(a.Request.Tenant, p.dir, a.Cursor)
+		for _, f := range files {
+			if release.IsMarker(p.dir+f.Path) && a.Pass != messages.ActivationRow_CLEAR {
+				continue
+			}
+			if refused := p.visit(f); refused != nil {
+				return refused
+			}
+			if a.Chunk > 0 {
+				a.Cursor = f.Path
+				return nil
+			}
+			if a.Cursor = f.Path + "\x00"; pause() {
+				return nil
+			}
+		}
+		if a.Cursor = next; next != "" {
+			continue
+		}
+		if res := c.endPass(e, a); res != nil {
+			return res
+		}
+	}
+	return nil
+}
+
+// save stores an activation that has no result yet, or removes one that has. It returns the result of the command.
+func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *messages.CommandResult {
+	tenant, dir := a.Request.Tenant, a.Request.Directory
+	if res == nil {
+		c.SealStaging(tenant, a.Request.From)
+		table.Activations.Put(c, rowName(tenant, dir), a)
+		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Id}
+	}
+	if res.Code != "" && a.Pass == messages.ActivationRow_COPY {
+		c.DropReleaseFiles(tenant, a.Release)
+	}
+	if table.Activations.Delete(c, rowName(tenant, dir)) {
+		c.ReopenStaging(tenant, a.Request.From)                                 // unless it has ended
+		c.Planner.Schedule(namespace.FileKey(tenant, release.CurrentPath(dir))) // keep_releases has waited
+	}
+	return res
+}
+
+// NextActivation returns the activation that Expire continues next, or nil. It may not be due yet.
+func (c *State) NextActivation() (next *messages.ActivationRow) {
+	table.Activations.Scan(c, "", "", func(_ string, a *activation) bool {
+		if next == nil || a.DueMs < next.DueMs {
+			next = a
+		}
+		return true
+	})
+	return next
+}
+
+// ReleasesBusy reports whether ContinueReleases has work to do now.
+func (c *State) ReleasesBusy() bool {
+	return c.Has(table.DroppedReleases.Prefix) || c.Due(c.NextActivation().GetDueMs())
+}
+
+// ContinueReleases makes one step of an abandoned activation, or removes some files of a dropped release.
+func (c *State) ContinueReleases(e core.Entry) {
+	if a := c.NextActivation(); c.Due(a.GetDueMs()) {
+		a.DueMs = c.Clock.RunningMs // they take turns
+		c.step(e, a)
+	}
+	c.continueDrop(e, "")
+}

@@ -1,0 +1,199 @@
+package releases
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/cluster/replication"
+	"tiercel/messages"
+)
+
+// checkFile rejects a file that must not become a plain file of a tier, and adds up what the others need.
+func (c *State) checkFile(
+	a *activation, f *messages.ListedFile, want model.Tier, pause func() bool,
+) *messages.CommandResult {
+	m, path := a.Request, cmp.Or(a.Request.From, a.Request.Directory)+f.Path
+	publishes := m.Action == messages.ChangeRelease_PUBLISH
+	switch {
+	case !publishes:
+	case f.Row.Version > a.Began:
+		return sourceChanged(a)
+	case a.Release.Files == model.MaxReleaseFiles:
+		return tooLarge(sourceOf(a), model.MaxReleaseFiles)
+	case len(storeOf(a))+len(f.Path) > model.MaxStoredPathBytes:
+		return refusal.New("long_path", "path", path)
+	case model.StagingOf(m.Directory+f.Path) != "":
+		return refusal.New("bad_path")
+	case f.Row.Tier > uint32(want) && f.Row.SizeBytes > 0:
+		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
+			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
+	}
+	if c.anyExtent(a, f, c.lost, pause) {
+		return refusal.New("file_unreadable", "path", path)
+	}
+	if a.Chunk > 0 {
+		return nil
+	}
+	addNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, c.planFile(a, f)))
+	if publishes {
+		release.AddFile(a.Release, f)
+		a.Uncopied += versionHash(f)
+		addNeeded(a, quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1})
+	}
+	if m.From != "" {
+		a.NeededFiles += c.RowsToRemove(m.Tenant, path, f.Row)
+	}
+	return nil
+}
+
+func versionHash(f *messages.ListedFile) uint64 {
+	return table.Scramble(xxhash.Sum64String(f.Path) + f.Row.Version)
+}
+
+func sourceChanged(a *activation) *messages.CommandResult {
+	return refusal.New("directory_changed", "directory", sourceOf(a))
+}
+
+func addNeeded(a *activation, more quota.Usage) {
+	a.NeededBytes, a.NeededFiles = a.NeededBytes+more.Bytes, a.NeededFiles+more.Files
+}
+
+// anyExtent reports whether an extent of a file is bad. If it pauses within a manifest, a.Chunk is positive.
+func (c *State) anyExtent(
+	a *activation, f *messages.ListedFile, bad func(*messages.Extent) bool, pause func() bool,
+) bool {
+	if f.Path != a.Cursor || f.Row.Manifest == 0 {
+		a.Chunk = 0
+	}
+	if f.Row.Manifest == 0 {
+		return slices.ContainsFunc(f.Row.Extents, bad)
+	}
+	for !slices.ContainsFunc(c.Chunk(f.Row.Manifest, a.Chunk), bad) {
+		if a.Chunk++; uint64(a.Chunk)*core.ManifestChunkExtents >= f.Row.ManifestExtents {
+			a.Chunk = 0
+		}
+		if a.Chunk == 0 || pause() {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *State) availability(v *messages.VolumeRow) replication.Availability {
+	return replication.AvailabilityOf(v, func(node string) messages.WorkerState {
+		return c.WorkerByNode[node].GetState()
+	})
+}
+
+// lost reports whether an extent is lost, or its volume has no intact copy.
+func (c *State) lost(x *messages.Extent) bool {
+	v := c.VolumeByID[x.Volume].Row
+	return c.ExtentUnreadable(x) || len(v.Lost) == 0 && c.availability(v).Lost
+}
+
+// unavailable reports whether an extent is lost, or only on workers that are down.
+func (c *State) unavailable(x *messages.Extent) bool {
+	return c.lost(x) || c.availability(c.VolumeByID[x.Volume].Row).Stranded
+}
+
+func (c *State) endCheck(a *activation) *messages.CommandResult {
+	m := a.Request
+	a.Pass, a.Chunk = messages.ActivationRow_COUNT, 0
+	if m.Action == messages.ChangeRelease_ACTIVATE {
+		return nil
+	}
+	if a.Release.Files == 0 {
+		return refusal.New(model.ReasonEmptyDirectory, "directory", sourceOf(a))
+	}
+	if refused := cmp.Or(checkCount(m, a.Release), c.checkCurrent(m)); refused != nil {
+		return refused
+	}
+	a.NeededFiles += 2 // the record and the id row
+	if !c.Exists(namespace.FileKey(m.Tenant, release.CurrentPath(m.Directory))) {
+		a.NeededFiles++
+	}
+	if m.From == "" {
+		return c.endCount(a)
+	}
+	return nil
+}
+
+func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.CommandResult {
+	if m.ExpectFiles == nil || *m.ExpectFiles == r.Files {
+		return nil
+	}
+	return refusal.New(model.ReasonExpectFiles, "files", refusal.Decimal(r.Files), "expected",
+		refusal.Decimal(*m.ExpectFiles))
+}
+
+// countFile accounts for a plain file that will be deleted.
+func (c *State) countFile(_ core.Entry, a *activation, f *messages.ListedFile) {
+	if m := a.Request; !c.Exists(namespace.FileKey(m.Tenant, sourceOf(a)+f.Path)) {
+		a.NeededFiles += c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
+	}
+}
+
+// endCount checks the quota, less what the tenant's other activations were granted and have not used yet.
+func (c *State) endCount(a *activation) *messages.CommandResult {
+	more := quota.Usage{Bytes: a.NeededBytes, Files: a.NeededFiles}
+	for _, other := range c.activationsOf(a.Request.Tenant) {
+		if other.Pass >= messages.ActivationRow_COPY && other.Repeats == "" {
+			more = more.Plus(quota.Usage{Bytes: max(other.NeededBytes, 0), Files: max(other.NeededFiles, 0)})
+		}
+	}
+	if refused := c.CheckQuota(a.Request.Tenant, more); refused != nil {
+		return refused
+	}
+	a.Pass = messages.ActivationRow_COPY
+	if a.Request.Action == messages.ChangeRelease_ACTIVATE {
+		a.Pass = messages.ActivationRow_WRITE
+	}
+	return nil
+}
+
+// compareFile rejects a repeated publish unless the release is known to have the content of a file.
+func (c *State) compareFile(a *activation, f *messages.ListedFile, pause func() bool) *messages.CommandResult {
+	m := a.Request
+	stored := &messages.ListedFile{Path: f.Path, Row: c.fileIn(a, release.FilesDir(m.Directory, a.Repeats), f)}
+	switch {
+	case stored.Row == nil || !sameRecords(stored.Row, f.Row) && !messages.EqualContent(stored.Row, f.Row):
+		return refusal.New(model.ReasonReleaseExists, "release", m.Name)
+	case m.From == "" || sameRecords(stored.Row, f.Row):
+		a.Chunk = 0
+	case c.anyExtent(a, stored, c.unavailable, pause): // the staged file may be the only good copy
+		return refusal.New("release_unreadable", "release", m.Name)
+	}
+	if a.Chunk == 0 {
+		a.Release.Files++
+	}
+	return nil
+}
+
+// endCompare accepts a repeat whose source has all files of the release, or was consumed by it.
+func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult {
+	m, found := a.Request, a.Release
+	known := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	consumed := found.Files == 0 && m.From != "" && known.Staged == found.Staged
+	if !consumed && found.Files != known.Files {
+		return refusal.New(model.ReasonReleaseExists, "release", m.Name)
+	}
+	if refused := checkCount(m, known); refused != nil {
+		return refused
+	}
+	if consumed || m.From == "" {
+		return &messages.CommandResult{Version: e.Index, Release: known}
+	}
+	known.Staged = found.Staged // so that a retry of this command succeeds, too
+	c.StoreRecord(e, m.Tenant, known)
+	a.Pass, a.Chunk = messages.ActivationRow_CLEAR, 0
+	return nil
+}

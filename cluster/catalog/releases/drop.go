@@ -1,0 +1,50 @@
+package releases
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// DropReleaseFiles removes the file rows of a release, as far as the budget allows. Expire removes the others.
+func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
+	c.dropFiles(tenant, release.FilesDir(r.Directory, r.Id), "", c.Exhausted)
+}
+
+// Dropping reports whether files of a release are still being removed.
+func (c *State) Dropping(tenant, dir, id string) bool {
+	return table.DroppedReleases.Get(c, rowName(tenant, release.FilesDir(dir, id))) != nil
+}
+
+// continueDrop removes files of the first dropped release whose row has a name with this prefix.
+func (c *State) continueDrop(e core.Entry, prefix string) {
+	var name, cursor string
+	table.DroppedReleases.Scan(c, prefix, "", func(n string, row *messages.DroppedReleaseRow) bool {
+		name, cursor = n, row.Cursor
+		return false
+	})
+	if tenant, stored, found := strings.Cut(name, "\x00"); found {
+		c.NoteRemoval(e, tenant)
+		c.dropFiles(tenant, stored, cursor, c.stepDone)
+	}
+}
+
+func (c *State) dropFiles(tenant, stored, cursor string, pause func() bool) {
+	for {
+		files, next := c.Page(tenant, stored, cursor)
+		for _, f := range files {
+			c.DropRow(tenant, stored+f.Path, f.Row)
+		}
+		if cursor = next; cursor == "" {
+			table.DroppedReleases.Delete(c, rowName(tenant, stored))
+			return
+		}
+		if pause() {
+			table.DroppedReleases.Put(c, rowName(tenant, stored), &messages.DroppedReleaseRow{Cursor: cursor})
+			return
+		}
+	}
+}

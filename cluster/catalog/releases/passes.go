@@ -1,0 +1,193 @@
+package releases
+
+import (
+	"fmt"
+	"strconv"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/cluster/tier"
+	"tiercel/messages"
+)
+
+// This file has the order of the passes, and their changes. checks.go has the passes that only read.
+//
+//	publish           CHECK  COUNT  COPY  CLEAR  WRITE  PRUNE
+//	publish in place  CHECK         COPY
+//	activate          CHECK  COUNT               WRITE  PRUNE
+//	repeat            COMPARE             CLEAR
+//
+// Only a staging area is sealed. If CHECK and COPY find the same versions, the source had exactly these files between
+// the two. Otherwise the activation fails. From CLEAR on it cannot fail.
+
+// pass visits the files of a directory. visit returns nil or a refusal. If it leaves ActivationRow.chunk positive, the
+// next entry visits the file again.
+type pass struct {
+	dir   string
+	visit func(*messages.ListedFile) *messages.CommandResult
+}
+
+func (c *State) passOf(e core.Entry, a *activation, pause func() bool) pass {
+	over := func(dir string, visit func(core.Entry, *activation, *messages.ListedFile)) pass {
+		return pass{dir, func(f *messages.ListedFile) *messages.CommandResult { visit(e, a, f); return nil }}
+	}
+	switch a.Pass {
+	case messages.ActivationRow_CHECK:
+		tiers := tier.NewTable(c.ClusterRow.Tiers)
+		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult {
+			return c.checkFile(a, f, tiers.For(a.Request.Directory+f.Path), pause)
+		}}
+	case messages.ActivationRow_COMPARE:
+		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult {
+			return c.compareFile(a, f, pause)
+		}}
+	case messages.ActivationRow_COUNT:
+		return over(a.Request.Directory, c.countFile)
+	case messages.ActivationRow_COPY:
+		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult { return c.copyFile(e, a, f) }}
+	case messages.ActivationRow_CLEAR:
+		return over(a.Request.From, c.clearFile)
+	case messages.ActivationRow_WRITE:
+		return over(storeOf(a), c.writeFile)
+	}
+	return over(a.Request.Directory, c.pruneFile)
+}
+
+// begin prepares a new activation, whose release is the stored one of its name, or nil. It returns a result if no pass
+// is needed.
+func (c *State) begin(e core.Entry, a *activation) *messages.CommandResult {
+	m, known := a.Request, a.Release
+	if m.Action == messages.ChangeRelease_ACTIVATE {
+		switch {
+		case known == nil || known.Deleted:
+			return noRelease(m.Directory, m.Name)
+		case known.Current:
+			return nil
+		}
+		return c.checkCurrent(m)
+	}
+	a.Release = &messages.Release{Directory: m.Directory, Name: m.Name, Keep: m.Keep}
+	if m.From != "" {
+		a.Release.Staged = release.Hash(m.From)
+	}
+	// A link may have stored files under an id that its peer has guessed.
+	for a.Release.Id == "" || c.Has(namespace.FileKey(m.Tenant, storeOf(a))) {
+		a.Release.Id = release.Hash(a.Release.Id, m.Directory, m.Name, c.ClusterRow.ClusterId,
+			fmt.Sprint(c.ClusterRow.Generation, e.Index, e.Cmd.ProposedUnixMs))
+	}
+	ended := c.CheckStaging(m.Tenant, sourceOf(a))
+	if known != nil {
+		a.Pass, a.Repeats = messages.ActivationRow_COMPARE, known.Id
+		if ended != nil {
+			return c.endCompare(e, a)
+		}
+		return nil
+	}
+	if len(c.KeysBelow(namespace.FileKey(m.Tenant, release.NamePath(m.Directory, "")))) >= model.MaxReleases {
+		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases))
+	}
+	return ended
+}
+
+// endPass moves on to the next pass, or returns the result of the activation.
+func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
+	m := a.Request
+	switch a.Pass {
+	case messages.ActivationRow_CHECK:
+		return c.endCheck(a)
+	case messages.ActivationRow_COMPARE:
+		return c.endCompare(e, a)
+	case messages.ActivationRow_COUNT:
+		return c.endCount(a)
+	case messages.ActivationRow_COPY:
+		if area := model.StagingOf(m.From); a.Uncopied != 0 || area != "" && c.Staging(m.Tenant, area) == nil {
+			return sourceChanged(a)
+		}
+		if m.From == "" {
+			return c.finish(e, a)
+		}
+		a.Pass = messages.ActivationRow_CLEAR
+	case messages.ActivationRow_CLEAR:
+		c.EndStaging(e, m.Tenant, m.From)
+		if a.Repeats != "" {
+			return &messages.CommandResult{Version: e.Index, Release: c.FindRelease(m.Tenant, m.Directory, m.Name)}
+		}
+		a.Pass = messages.ActivationRow_WRITE
+	case messages.ActivationRow_WRITE:
+		a.Pass = messages.ActivationRow_PRUNE
+	default:
+		return c.finish(e, a)
+	}
+	return nil
+}
+
+func (c *State) fileIn(a *activation, dir string, f *messages.ListedFile) *messages.FileRow {
+	return c.FileAt(namespace.FileKey(a.Request.Tenant, dir+f.Path))
+}
+
+// copyFile adds a file of the source to the release, which no reader can find yet.
+func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *messages.CommandResult {
+	if f.Row.Version > a.Began {
+		return sourceChanged(a)
+	}
+	a.Uncopied -= versionHash(f)
+	m, dir, row := a.Request, sourceOf(a), f.Row
+	if m.From == "" {
+		row.AgesFromMs = c.Clock.RunningMs
+	} else if plain := c.fileIn(a, m.Directory, f); SameFile(plain, row) {
+		dir, row = m.Directory, plain // this one stays, so the release shares its charge
+	}
+	if c.ShareCharge(e, m.Tenant, row) || m.From == "" {
+		c.SetRow(namespace.FileKey(m.Tenant, dir+f.Path), row)
+	}
+	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, c.SharedCopy(e, row))
+	addNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
+	return nil
+}
+
+// clearFile removes a file of the source, unless it was written too late to be in the release.
+func (c *State) clearFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	if m := a.Request; f.Row.Version <= a.Began {
+		a.NeededFiles -= c.RowsToRemove(m.Tenant, m.From+f.Path, f.Row)
+		c.RemoveFile(e, m.Tenant, m.From+f.Path, f.Row)
+	}
+}
+
+// writeFile makes a plain file equal to a file of the release.
+func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	tenant, p := a.Request.Tenant, c.planFile(a, f)
+	addNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
+	c.WritePlain(e, tenant, a.Release, p)
+}
+
+func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
+	plain := c.fileIn(a, a.Request.Directory, f)
+	return PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
+}
+
+// pruneFile deletes a plain file that the release lacks.
+func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	if !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
+		c.RemoveFile(e, a.Request.Tenant, a.Request.Directory+f.Path, f.Row)
+	}
+}
+
+// finish makes the release visible and current.
+func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
+	tenant, r, created := a.Request.Tenant, a.Release, a.Request.Action == messages.ChangeRelease_PUBLISH
+	if created {
+		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, 1
+		if all := c.Releases(tenant, r.Directory); len(all) > 0 {
+			r.Order = all[0].Order + 1
+		}
+		c.StoreRecord(e, tenant, r)
+	}
+	c.SetCurrent(e, tenant, r.Directory, r.Name)
+	c.NoteRemoval(e, tenant)
+	r = c.FindRelease(tenant, r.Directory, r.Name)
+	return &messages.CommandResult{Version: e.Index, Created: created, Release: r}
+}
