@@ -172,8 +172,8 @@ func (t *tree) children() []node.Child {
 				RepairPath: messages.RepairPath, MemberPath: messages.MemberPath,
 				DiskType: opt.Worker.DiskType, MaxVolumeBytes: opt.MaxVolumeBytes,
 				ReserveBytes: opt.ReserveBytes, CapacityBytes: opt.CapacityBytes, FileSystem: opt.FileSystem,
-				ReportEvery: opt.ReportEvery,
-				DiskBusy:    opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
+				ReportEvery: opt.ReportEvery, KeepBallast: data.Dir.KeepBallast,
+				DiskBusy: opt.DiskBusy, AppendTimeout: opt.AppendTimeout, Epoch: id.HighestEpoch,
 				UpdateNode: data.Dir.UpdateNode, Notices: t.notices,
 			})
 		}},

@@ -99,6 +99,7 @@ type Command struct {
 	Reserved       uint64 `protobuf:"varint,8,opt,name=reserved,proto3" json:"reserved,omitempty"`                                  // the write whose quota reservation this settles; never in the log
 	// The clock of ExpiryRow, as the master has it now; 0: not known.
 	RunningMs uint64 `protobuf:"varint,9,opt,name=running_ms,json=runningMs,proto3" json:"running_ms,omitempty"`
+	NoRoom    bool   `protobuf:"varint,100,opt,name=no_room,json=noRoom,proto3" json:"no_room,omitempty"` // set by the master while disks have no room for metadata: no usage may grow
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Command_Bootstrap
@@ -250,6 +251,13 @@ func (x *Command) GetRunningMs() uint64 {
 		return x.RunningMs
 	}
 	return 0
+}
+
+func (x *Command) GetNoRoom() bool {
+	if x != nil {
+		return x.NoRoom
+	}
+	return false
 }
 
 func (x *Command) GetKind() isCommand_Kind {
@@ -4925,7 +4933,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xa1\x1c\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xba\x1c\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4936,7 +4944,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x1a\n" +
 	"\breserved\x18\b \x01(\x04R\breserved\x12\x1d\n" +
 	"\n" +
-	"running_ms\x18\t \x01(\x04R\trunningMs\x125\n" +
+	"running_ms\x18\t \x01(\x04R\trunningMs\x12\x17\n" +
+	"\ano_room\x18d \x01(\bR\x06noRoom\x125\n" +
 	"\tbootstrap\x18\x14 \x01(\v2\x15.tiercel.v1.BootstrapH\x00R\tbootstrap\x12<\n" +
 	"\fopen_session\x18\x15 \x01(\v2\x17.tiercel.v1.OpenSessionH\x00R\vopenSession\x120\n" +
 	"\bput_file\x18\x16 \x01(\v2\x13.tiercel.v1.PutFileH\x00R\aputFile\x12?\n" +

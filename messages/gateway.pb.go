@@ -1268,12 +1268,14 @@ func (x *UpdatePin) GetPin() *ReaderPin {
 
 // Compaction -> the gateway of every node: which of these volumes are pinned there?
 type ListPins struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
-	Short         bool                   `protobuf:"varint,3,opt,name=short,proto3" json:"short,omitempty"` // a disk is short of space: stalled readers lose their pins
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Header         *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Volumes        []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
+	Short          bool                   `protobuf:"varint,3,opt,name=short,proto3" json:"short,omitempty"`                                                                                                                     // a disk is short of space: stalled readers lose their pins
+	VolumeBytes    []uint64               `protobuf:"varint,100,rep,packed,name=volume_bytes,json=volumeBytes,proto3" json:"volume_bytes,omitempty"`                                                                             // parallel to volumes
+	AllowanceBytes map[string]int64       `protobuf:"bytes,101,rep,name=allowance_bytes,json=allowanceBytes,proto3" json:"allowance_bytes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // of the tenants with a quota that earlier replies have named
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ListPins) Reset() {
@@ -1327,11 +1329,26 @@ func (x *ListPins) GetShort() bool {
 	return false
 }
 
+func (x *ListPins) GetVolumeBytes() []uint64 {
+	if x != nil {
+		return x.VolumeBytes
+	}
+	return nil
+}
+
+func (x *ListPins) GetAllowanceBytes() map[string]int64 {
+	if x != nil {
+		return x.AllowanceBytes
+	}
+	return nil
+}
+
 type ListPinsReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Pins          []*ReaderPin           `protobuf:"bytes,3,rep,name=pins,proto3" json:"pins,omitempty"`
+	Tenants       []string               `protobuf:"bytes,100,rep,name=tenants,proto3" json:"tenants,omitempty"` // whose readers need the volumes, within their allowance or not
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1383,6 +1400,13 @@ func (x *ListPinsReply) GetNode() string {
 func (x *ListPinsReply) GetPins() []*ReaderPin {
 	if x != nil {
 		return x.Pins
+	}
+	return nil
+}
+
+func (x *ListPinsReply) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
 	}
 	return nil
 }
@@ -1488,15 +1512,21 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x06result\x18\x03 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\"`\n" +
 	"\tUpdatePin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
-	"\x03pin\x18\x02 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"f\n" +
+	"\x03pin\x18\x02 \x01(\v2\x15.tiercel.v1.ReaderPinR\x03pin\"\x9f\x02\n" +
 	"\bListPins\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12\x14\n" +
-	"\x05short\x18\x03 \x01(\bR\x05short\"z\n" +
+	"\x05short\x18\x03 \x01(\bR\x05short\x12!\n" +
+	"\fvolume_bytes\x18d \x03(\x04R\vvolumeBytes\x12Q\n" +
+	"\x0fallowance_bytes\x18e \x03(\v2(.tiercel.v1.ListPins.AllowanceBytesEntryR\x0eallowanceBytes\x1aA\n" +
+	"\x13AllowanceBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x94\x01\n" +
 	"\rListPinsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12)\n" +
-	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pinsB\x12Z\x10tiercel/messagesb\x06proto3"
+	"\x04pins\x18\x03 \x03(\v2\x15.tiercel.v1.ReaderPinR\x04pins\x12\x18\n" +
+	"\atenants\x18d \x03(\tR\atenantsB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_gateway_proto_rawDescOnce sync.Once
@@ -1510,7 +1540,7 @@ func file_messages_gateway_proto_rawDescGZIP() []byte {
 	return file_messages_gateway_proto_rawDescData
 }
 
-var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_messages_gateway_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_messages_gateway_proto_goTypes = []any{
 	(*Put)(nil),             // 0: tiercel.v1.Put
 	(*PutReply)(nil),        // 1: tiercel.v1.PutReply
@@ -1531,73 +1561,75 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*UpdatePin)(nil),       // 16: tiercel.v1.UpdatePin
 	(*ListPins)(nil),        // 17: tiercel.v1.ListPins
 	(*ListPinsReply)(nil),   // 18: tiercel.v1.ListPinsReply
-	(*Header)(nil),          // 19: tiercel.v1.Header
-	(*FileAttributes)(nil),  // 20: tiercel.v1.FileAttributes
-	(*SharedContent)(nil),   // 21: tiercel.v1.SharedContent
-	(*Error)(nil),           // 22: tiercel.v1.Error
-	(*CommandResult)(nil),   // 23: tiercel.v1.CommandResult
-	(*FileRow)(nil),         // 24: tiercel.v1.FileRow
-	(*VolumeRow)(nil),       // 25: tiercel.v1.VolumeRow
-	(*Conditions)(nil),      // 26: tiercel.v1.Conditions
-	(*ComposeFile)(nil),     // 27: tiercel.v1.ComposeFile
-	(*SetVersioning)(nil),   // 28: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 29: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 30: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 31: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 32: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),      // 33: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 34: tiercel.v1.ReaderPin
+	nil,                     // 19: tiercel.v1.ListPins.AllowanceBytesEntry
+	(*Header)(nil),          // 20: tiercel.v1.Header
+	(*FileAttributes)(nil),  // 21: tiercel.v1.FileAttributes
+	(*SharedContent)(nil),   // 22: tiercel.v1.SharedContent
+	(*Error)(nil),           // 23: tiercel.v1.Error
+	(*CommandResult)(nil),   // 24: tiercel.v1.CommandResult
+	(*FileRow)(nil),         // 25: tiercel.v1.FileRow
+	(*VolumeRow)(nil),       // 26: tiercel.v1.VolumeRow
+	(*Conditions)(nil),      // 27: tiercel.v1.Conditions
+	(*ComposeFile)(nil),     // 28: tiercel.v1.ComposeFile
+	(*SetVersioning)(nil),   // 29: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 30: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 31: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 32: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 33: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),      // 34: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 35: tiercel.v1.ReaderPin
 }
 var file_messages_gateway_proto_depIdxs = []int32{
-	19, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
-	20, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
-	21, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
-	19, // 3: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	22, // 4: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	23, // 5: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	24, // 6: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	25, // 7: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	19, // 8: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	20, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
+	21, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
+	22, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
+	20, // 3: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	23, // 4: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	24, // 5: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	25, // 6: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	26, // 7: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	20, // 8: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
 	0,  // 9: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	19, // 10: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	22, // 11: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	20, // 10: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	23, // 11: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
 	1,  // 12: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	19, // 13: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	20, // 14: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	19, // 15: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	22, // 16: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	19, // 17: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	19, // 18: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	22, // 19: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	19, // 20: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	20, // 21: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	19, // 22: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	19, // 23: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	26, // 24: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	19, // 25: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	19, // 26: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	27, // 27: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	19, // 28: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	28, // 29: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	29, // 30: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	30, // 31: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	31, // 32: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	32, // 33: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	19, // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	33, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	19, // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	22, // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	23, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	19, // 39: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	34, // 40: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	19, // 41: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	19, // 42: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	34, // 43: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	44, // [44:44] is the sub-list for method output_type
-	44, // [44:44] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	20, // 13: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	21, // 14: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	20, // 15: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	23, // 16: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	20, // 17: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	20, // 18: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	23, // 19: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	20, // 20: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	21, // 21: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	20, // 22: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	20, // 23: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	27, // 24: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	20, // 25: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	20, // 26: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	28, // 27: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	20, // 28: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	29, // 29: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	30, // 30: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	31, // 31: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	32, // 32: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	33, // 33: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	20, // 34: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	34, // 35: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	20, // 36: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	23, // 37: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	24, // 38: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	20, // 39: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	35, // 40: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	20, // 41: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	19, // 42: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	20, // 43: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	35, // 44: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	45, // [45:45] is the sub-list for method output_type
+	45, // [45:45] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -1625,7 +1657,7 @@ func file_messages_gateway_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_gateway_proto_rawDesc), len(file_messages_gateway_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -224,6 +224,7 @@ type ReaderPin struct {
 	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	Volumes       []uint64               `protobuf:"varint,5,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
 	LeaseMs       uint64                 `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"` // it ends this long after it was last renewed
+	Bytes         uint64                 `protobuf:"varint,100,opt,name=bytes,proto3" json:"bytes,omitempty"`                  // of the content that the reader needs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -296,6 +297,13 @@ func (x *ReaderPin) GetVolumes() []uint64 {
 func (x *ReaderPin) GetLeaseMs() uint64 {
 	if x != nil {
 		return x.LeaseMs
+	}
+	return 0
+}
+
+func (x *ReaderPin) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
 	}
 	return 0
 }
@@ -516,14 +524,15 @@ const file_messages_space_proto_rawDesc = "" +
 	"\x06SetPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\x04R\bsnapshot\x12\x18\n" +
-	"\arelease\x18\x03 \x01(\bR\arelease\"\xa5\x01\n" +
+	"\arelease\x18\x03 \x01(\bR\arelease\"\xbb\x01\n" +
 	"\tReaderPin\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.PinKindR\x04kind\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x04 \x01(\tR\x04path\x12\x18\n" +
 	"\avolumes\x18\x05 \x03(\x04R\avolumes\x12\x19\n" +
-	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\"\x8c\x04\n" +
+	"\blease_ms\x18\x06 \x01(\x04R\aleaseMs\x12\x14\n" +
+	"\x05bytes\x18d \x01(\x04R\x05bytes\"\x8c\x04\n" +
 	"\vSpaceReport\x12\x1d\n" +
 	"\n" +
 	"dead_bytes\x18\x01 \x01(\x04R\tdeadBytes\x12!\n" +

@@ -723,9 +723,10 @@ type CapacityReport struct {
 	SyncMicros              uint64     `protobuf:"varint,19,opt,name=sync_micros,json=syncMicros,proto3" json:"sync_micros,omitempty"`            // time to make a small write durable; 0: not known
 	SyncPageNanos           uint64     `protobuf:"varint,42,opt,name=sync_page_nanos,json=syncPageNanos,proto3" json:"sync_page_nanos,omitempty"` // time of syncs for each page that the disk transferred meanwhile
 	// Network traffic of the whole host in the last interval; 0: not known.
-	InboundBytesPerSecond  uint64   `protobuf:"varint,43,opt,name=inbound_bytes_per_second,json=inboundBytesPerSecond,proto3" json:"inbound_bytes_per_second,omitempty"`
-	OutboundBytesPerSecond uint64   `protobuf:"varint,44,opt,name=outbound_bytes_per_second,json=outboundBytesPerSecond,proto3" json:"outbound_bytes_per_second,omitempty"`
-	SlowDisks              []string `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"` // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
+	InboundBytesPerSecond  uint64        `protobuf:"varint,43,opt,name=inbound_bytes_per_second,json=inboundBytesPerSecond,proto3" json:"inbound_bytes_per_second,omitempty"`
+	OutboundBytesPerSecond uint64        `protobuf:"varint,44,opt,name=outbound_bytes_per_second,json=outboundBytesPerSecond,proto3" json:"outbound_bytes_per_second,omitempty"`
+	SlowDisks              []string      `protobuf:"bytes,20,rep,name=slow_disks,json=slowDisks,proto3" json:"slow_disks,omitempty"`           // in a sum: up to 16 workers with an unusually slow disk, and how slow it is
+	MetadataRoom           *MetadataRoom `protobuf:"bytes,100,opt,name=metadata_room,json=metadataRoom,proto3" json:"metadata_room,omitempty"` // empty: the disk has no reserve
 	unknownFields          protoimpl.UnknownFields
 	sizeCache              protoimpl.SizeCache
 }
@@ -928,6 +929,119 @@ func (x *CapacityReport) GetSlowDisks() []string {
 	return nil
 }
 
+func (x *CapacityReport) GetMetadataRoom() *MetadataRoom {
+	if x != nil {
+		return x.MetadataRoom
+	}
+	return nil
+}
+
+// How many more bytes metadata may take on a disk. The numbers may be negative.
+type MetadataRoom struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LogBytes      int64                  `protobuf:"zigzag64,1,opt,name=log_bytes,json=logBytes,proto3" json:"log_bytes,omitempty"` // for log, index and snapshots
+	ArchiveBytes  int64                  `protobuf:"zigzag64,2,opt,name=archive_bytes,json=archiveBytes,proto3" json:"archive_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MetadataRoom) Reset() {
+	*x = MetadataRoom{}
+	mi := &file_messages_worker_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MetadataRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MetadataRoom) ProtoMessage() {}
+
+func (x *MetadataRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MetadataRoom.ProtoReflect.Descriptor instead.
+func (*MetadataRoom) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *MetadataRoom) GetLogBytes() int64 {
+	if x != nil {
+		return x.LogBytes
+	}
+	return 0
+}
+
+func (x *MetadataRoom) GetArchiveBytes() int64 {
+	if x != nil {
+		return x.ArchiveBytes
+	}
+	return 0
+}
+
+// Worker -> log -> archive of the same node, repeated while its disk is short of space.
+type TrimMetadata struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	CatalogBytes  uint64                 `protobuf:"varint,1,opt,name=catalog_bytes,json=catalogBytes,proto3" json:"catalog_bytes,omitempty"`
+	FreeBytes     uint64                 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TrimMetadata) Reset() {
+	*x = TrimMetadata{}
+	mi := &file_messages_worker_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TrimMetadata) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TrimMetadata) ProtoMessage() {}
+
+func (x *TrimMetadata) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_worker_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TrimMetadata.ProtoReflect.Descriptor instead.
+func (*TrimMetadata) Descriptor() ([]byte, []int) {
+	return file_messages_worker_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *TrimMetadata) GetCatalogBytes() uint64 {
+	if x != nil {
+		return x.CatalogBytes
+	}
+	return 0
+}
+
+func (x *TrimMetadata) GetFreeBytes() uint64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
 // Placement -> membership: workers whose disk or link is much slower than the others.
 type SlowDisks struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -938,7 +1052,7 @@ type SlowDisks struct {
 
 func (x *SlowDisks) Reset() {
 	*x = SlowDisks{}
-	mi := &file_messages_worker_proto_msgTypes[9]
+	mi := &file_messages_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -950,7 +1064,7 @@ func (x *SlowDisks) String() string {
 func (*SlowDisks) ProtoMessage() {}
 
 func (x *SlowDisks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[9]
+	mi := &file_messages_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -963,7 +1077,7 @@ func (x *SlowDisks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlowDisks.ProtoReflect.Descriptor instead.
 func (*SlowDisks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{9}
+	return file_messages_worker_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SlowDisks) GetNodes() []string {
@@ -983,7 +1097,7 @@ type WrongClocks struct {
 
 func (x *WrongClocks) Reset() {
 	*x = WrongClocks{}
-	mi := &file_messages_worker_proto_msgTypes[10]
+	mi := &file_messages_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1109,7 @@ func (x *WrongClocks) String() string {
 func (*WrongClocks) ProtoMessage() {}
 
 func (x *WrongClocks) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[10]
+	mi := &file_messages_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1122,7 @@ func (x *WrongClocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrongClocks.ProtoReflect.Descriptor instead.
 func (*WrongClocks) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{10}
+	return file_messages_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WrongClocks) GetWarnings() []string {
@@ -1036,7 +1150,7 @@ type OpenVolume struct {
 
 func (x *OpenVolume) Reset() {
 	*x = OpenVolume{}
-	mi := &file_messages_worker_proto_msgTypes[11]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +1162,7 @@ func (x *OpenVolume) String() string {
 func (*OpenVolume) ProtoMessage() {}
 
 func (x *OpenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[11]
+	mi := &file_messages_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +1175,7 @@ func (x *OpenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolume.ProtoReflect.Descriptor instead.
 func (*OpenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{11}
+	return file_messages_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenVolume) GetHeader() *Header {
@@ -1126,7 +1240,7 @@ type OpenVolumeReply struct {
 
 func (x *OpenVolumeReply) Reset() {
 	*x = OpenVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1252,7 @@ func (x *OpenVolumeReply) String() string {
 func (*OpenVolumeReply) ProtoMessage() {}
 
 func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[12]
+	mi := &file_messages_worker_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1265,7 @@ func (x *OpenVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenVolumeReply.ProtoReflect.Descriptor instead.
 func (*OpenVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{12}
+	return file_messages_worker_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenVolumeReply) GetHeader() *Header {
@@ -1201,7 +1315,7 @@ type FenceVolume struct {
 
 func (x *FenceVolume) Reset() {
 	*x = FenceVolume{}
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1213,7 +1327,7 @@ func (x *FenceVolume) String() string {
 func (*FenceVolume) ProtoMessage() {}
 
 func (x *FenceVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[13]
+	mi := &file_messages_worker_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1226,7 +1340,7 @@ func (x *FenceVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolume.ProtoReflect.Descriptor instead.
 func (*FenceVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{13}
+	return file_messages_worker_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FenceVolume) GetHeader() *Header {
@@ -1266,7 +1380,7 @@ type FenceVolumeReply struct {
 
 func (x *FenceVolumeReply) Reset() {
 	*x = FenceVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1278,7 +1392,7 @@ func (x *FenceVolumeReply) String() string {
 func (*FenceVolumeReply) ProtoMessage() {}
 
 func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[14]
+	mi := &file_messages_worker_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1291,7 +1405,7 @@ func (x *FenceVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceVolumeReply.ProtoReflect.Descriptor instead.
 func (*FenceVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{14}
+	return file_messages_worker_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FenceVolumeReply) GetHeader() *Header {
@@ -1375,7 +1489,7 @@ type SettleVolume struct {
 
 func (x *SettleVolume) Reset() {
 	*x = SettleVolume{}
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1501,7 @@ func (x *SettleVolume) String() string {
 func (*SettleVolume) ProtoMessage() {}
 
 func (x *SettleVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[15]
+	mi := &file_messages_worker_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1514,7 @@ func (x *SettleVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolume.ProtoReflect.Descriptor instead.
 func (*SettleVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{15}
+	return file_messages_worker_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SettleVolume) GetHeader() *Header {
@@ -1504,7 +1618,7 @@ type SettleVolumeReply struct {
 
 func (x *SettleVolumeReply) Reset() {
 	*x = SettleVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1630,7 @@ func (x *SettleVolumeReply) String() string {
 func (*SettleVolumeReply) ProtoMessage() {}
 
 func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[16]
+	mi := &file_messages_worker_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1643,7 @@ func (x *SettleVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleVolumeReply.ProtoReflect.Descriptor instead.
 func (*SettleVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{16}
+	return file_messages_worker_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SettleVolumeReply) GetHeader() *Header {
@@ -1609,7 +1723,7 @@ type ReadVolume struct {
 
 func (x *ReadVolume) Reset() {
 	*x = ReadVolume{}
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1621,7 +1735,7 @@ func (x *ReadVolume) String() string {
 func (*ReadVolume) ProtoMessage() {}
 
 func (x *ReadVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[17]
+	mi := &file_messages_worker_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1634,7 +1748,7 @@ func (x *ReadVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolume.ProtoReflect.Descriptor instead.
 func (*ReadVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{17}
+	return file_messages_worker_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReadVolume) GetHeader() *Header {
@@ -1686,7 +1800,7 @@ type ReadVolumeReply struct {
 
 func (x *ReadVolumeReply) Reset() {
 	*x = ReadVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1812,7 @@ func (x *ReadVolumeReply) String() string {
 func (*ReadVolumeReply) ProtoMessage() {}
 
 func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[18]
+	mi := &file_messages_worker_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1825,7 @@ func (x *ReadVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadVolumeReply.ProtoReflect.Descriptor instead.
 func (*ReadVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{18}
+	return file_messages_worker_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadVolumeReply) GetHeader() *Header {
@@ -1770,7 +1884,7 @@ type ScanVolume struct {
 
 func (x *ScanVolume) Reset() {
 	*x = ScanVolume{}
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1896,7 @@ func (x *ScanVolume) String() string {
 func (*ScanVolume) ProtoMessage() {}
 
 func (x *ScanVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[19]
+	mi := &file_messages_worker_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1909,7 @@ func (x *ScanVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolume.ProtoReflect.Descriptor instead.
 func (*ScanVolume) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{19}
+	return file_messages_worker_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ScanVolume) GetHeader() *Header {
@@ -1847,7 +1961,7 @@ type ScanVolumeReply struct {
 
 func (x *ScanVolumeReply) Reset() {
 	*x = ScanVolumeReply{}
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1973,7 @@ func (x *ScanVolumeReply) String() string {
 func (*ScanVolumeReply) ProtoMessage() {}
 
 func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[20]
+	mi := &file_messages_worker_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1986,7 @@ func (x *ScanVolumeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{20}
+	return file_messages_worker_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScanVolumeReply) GetHeader() *Header {
@@ -1932,7 +2046,7 @@ type DropCopy struct {
 
 func (x *DropCopy) Reset() {
 	*x = DropCopy{}
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2058,7 @@ func (x *DropCopy) String() string {
 func (*DropCopy) ProtoMessage() {}
 
 func (x *DropCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[21]
+	mi := &file_messages_worker_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2071,7 @@ func (x *DropCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopy.ProtoReflect.Descriptor instead.
 func (*DropCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{21}
+	return file_messages_worker_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DropCopy) GetHeader() *Header {
@@ -2008,7 +2122,7 @@ type DropCopyReply struct {
 
 func (x *DropCopyReply) Reset() {
 	*x = DropCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2134,7 @@ func (x *DropCopyReply) String() string {
 func (*DropCopyReply) ProtoMessage() {}
 
 func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[22]
+	mi := &file_messages_worker_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2147,7 @@ func (x *DropCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropCopyReply.ProtoReflect.Descriptor instead.
 func (*DropCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{22}
+	return file_messages_worker_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DropCopyReply) GetHeader() *Header {
@@ -2085,7 +2199,7 @@ type CopyDamaged struct {
 
 func (x *CopyDamaged) Reset() {
 	*x = CopyDamaged{}
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2211,7 @@ func (x *CopyDamaged) String() string {
 func (*CopyDamaged) ProtoMessage() {}
 
 func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[23]
+	mi := &file_messages_worker_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2224,7 @@ func (x *CopyDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyDamaged.ProtoReflect.Descriptor instead.
 func (*CopyDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{23}
+	return file_messages_worker_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CopyDamaged) GetNode() string {
@@ -2161,7 +2275,7 @@ type FileUnread struct {
 
 func (x *FileUnread) Reset() {
 	*x = FileUnread{}
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2173,7 +2287,7 @@ func (x *FileUnread) String() string {
 func (*FileUnread) ProtoMessage() {}
 
 func (x *FileUnread) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[24]
+	mi := &file_messages_worker_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2186,7 +2300,7 @@ func (x *FileUnread) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileUnread.ProtoReflect.Descriptor instead.
 func (*FileUnread) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{24}
+	return file_messages_worker_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FileUnread) GetVolume() uint64 {
@@ -2228,7 +2342,7 @@ type CheckCopy struct {
 
 func (x *CheckCopy) Reset() {
 	*x = CheckCopy{}
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2354,7 @@ func (x *CheckCopy) String() string {
 func (*CheckCopy) ProtoMessage() {}
 
 func (x *CheckCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[25]
+	mi := &file_messages_worker_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2367,7 @@ func (x *CheckCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCopy.ProtoReflect.Descriptor instead.
 func (*CheckCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{25}
+	return file_messages_worker_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CheckCopy) GetVolume() uint64 {
@@ -2285,7 +2399,7 @@ type VerifyCopy struct {
 
 func (x *VerifyCopy) Reset() {
 	*x = VerifyCopy{}
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2411,7 @@ func (x *VerifyCopy) String() string {
 func (*VerifyCopy) ProtoMessage() {}
 
 func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[26]
+	mi := &file_messages_worker_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2424,7 @@ func (x *VerifyCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopy.ProtoReflect.Descriptor instead.
 func (*VerifyCopy) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{26}
+	return file_messages_worker_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VerifyCopy) GetHeader() *Header {
@@ -2361,7 +2475,7 @@ type VerifyCopyReply struct {
 
 func (x *VerifyCopyReply) Reset() {
 	*x = VerifyCopyReply{}
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2487,7 @@ func (x *VerifyCopyReply) String() string {
 func (*VerifyCopyReply) ProtoMessage() {}
 
 func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[27]
+	mi := &file_messages_worker_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2500,7 @@ func (x *VerifyCopyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyCopyReply.ProtoReflect.Descriptor instead.
 func (*VerifyCopyReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{27}
+	return file_messages_worker_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VerifyCopyReply) GetHeader() *Header {
@@ -2438,7 +2552,7 @@ type ScrubCopies struct {
 
 func (x *ScrubCopies) Reset() {
 	*x = ScrubCopies{}
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2564,7 @@ func (x *ScrubCopies) String() string {
 func (*ScrubCopies) ProtoMessage() {}
 
 func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[28]
+	mi := &file_messages_worker_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2577,7 @@ func (x *ScrubCopies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopies.ProtoReflect.Descriptor instead.
 func (*ScrubCopies) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{28}
+	return file_messages_worker_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ScrubCopies) GetHeader() *Header {
@@ -2511,7 +2625,7 @@ type ScrubCopiesReply struct {
 
 func (x *ScrubCopiesReply) Reset() {
 	*x = ScrubCopiesReply{}
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2637,7 @@ func (x *ScrubCopiesReply) String() string {
 func (*ScrubCopiesReply) ProtoMessage() {}
 
 func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[29]
+	mi := &file_messages_worker_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2650,7 @@ func (x *ScrubCopiesReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubCopiesReply.ProtoReflect.Descriptor instead.
 func (*ScrubCopiesReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{29}
+	return file_messages_worker_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ScrubCopiesReply) GetHeader() *Header {
@@ -2612,7 +2726,7 @@ type SettingsChanged struct {
 
 func (x *SettingsChanged) Reset() {
 	*x = SettingsChanged{}
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2738,7 @@ func (x *SettingsChanged) String() string {
 func (*SettingsChanged) ProtoMessage() {}
 
 func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[30]
+	mi := &file_messages_worker_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2751,7 @@ func (x *SettingsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettingsChanged.ProtoReflect.Descriptor instead.
 func (*SettingsChanged) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{30}
+	return file_messages_worker_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SettingsChanged) GetSettings() *Settings {
@@ -2663,7 +2777,7 @@ type ReadExtent struct {
 
 func (x *ReadExtent) Reset() {
 	*x = ReadExtent{}
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2789,7 @@ func (x *ReadExtent) String() string {
 func (*ReadExtent) ProtoMessage() {}
 
 func (x *ReadExtent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[31]
+	mi := &file_messages_worker_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2802,7 @@ func (x *ReadExtent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtent.ProtoReflect.Descriptor instead.
 func (*ReadExtent) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{31}
+	return file_messages_worker_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadExtent) GetHeader() *Header {
@@ -2748,7 +2862,7 @@ type ReadExtentReply struct {
 
 func (x *ReadExtentReply) Reset() {
 	*x = ReadExtentReply{}
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2874,7 @@ func (x *ReadExtentReply) String() string {
 func (*ReadExtentReply) ProtoMessage() {}
 
 func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[32]
+	mi := &file_messages_worker_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2887,7 @@ func (x *ReadExtentReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadExtentReply.ProtoReflect.Descriptor instead.
 func (*ReadExtentReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{32}
+	return file_messages_worker_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadExtentReply) GetHeader() *Header {
@@ -2842,7 +2956,7 @@ type CopyRecord struct {
 
 func (x *CopyRecord) Reset() {
 	*x = CopyRecord{}
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2968,7 @@ func (x *CopyRecord) String() string {
 func (*CopyRecord) ProtoMessage() {}
 
 func (x *CopyRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[33]
+	mi := &file_messages_worker_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2981,7 @@ func (x *CopyRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecord.ProtoReflect.Descriptor instead.
 func (*CopyRecord) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{33}
+	return file_messages_worker_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CopyRecord) GetHeader() *Header {
@@ -2933,7 +3047,7 @@ type CopyRecordReply struct {
 
 func (x *CopyRecordReply) Reset() {
 	*x = CopyRecordReply{}
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3059,7 @@ func (x *CopyRecordReply) String() string {
 func (*CopyRecordReply) ProtoMessage() {}
 
 func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[34]
+	mi := &file_messages_worker_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3072,7 @@ func (x *CopyRecordReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CopyRecordReply.ProtoReflect.Descriptor instead.
 func (*CopyRecordReply) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{34}
+	return file_messages_worker_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CopyRecordReply) GetHeader() *Header {
@@ -3018,7 +3132,7 @@ type VolumeStopped struct {
 
 func (x *VolumeStopped) Reset() {
 	*x = VolumeStopped{}
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3144,7 @@ func (x *VolumeStopped) String() string {
 func (*VolumeStopped) ProtoMessage() {}
 
 func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[35]
+	mi := &file_messages_worker_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3157,7 @@ func (x *VolumeStopped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStopped.ProtoReflect.Descriptor instead.
 func (*VolumeStopped) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{35}
+	return file_messages_worker_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *VolumeStopped) GetVolume() uint64 {
@@ -3099,7 +3213,7 @@ type VolumeFilled struct {
 
 func (x *VolumeFilled) Reset() {
 	*x = VolumeFilled{}
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3111,7 +3225,7 @@ func (x *VolumeFilled) String() string {
 func (*VolumeFilled) ProtoMessage() {}
 
 func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[36]
+	mi := &file_messages_worker_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3124,7 +3238,7 @@ func (x *VolumeFilled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFilled.ProtoReflect.Descriptor instead.
 func (*VolumeFilled) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{36}
+	return file_messages_worker_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *VolumeFilled) GetVolume() uint64 {
@@ -3155,7 +3269,7 @@ type ScanVolumeReply_Record struct {
 
 func (x *ScanVolumeReply_Record) Reset() {
 	*x = ScanVolumeReply_Record{}
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3281,7 @@ func (x *ScanVolumeReply_Record) String() string {
 func (*ScanVolumeReply_Record) ProtoMessage() {}
 
 func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_worker_proto_msgTypes[37]
+	mi := &file_messages_worker_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3294,7 @@ func (x *ScanVolumeReply_Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanVolumeReply_Record.ProtoReflect.Descriptor instead.
 func (*ScanVolumeReply_Record) Descriptor() ([]byte, []int) {
-	return file_messages_worker_proto_rawDescGZIP(), []int{20, 0}
+	return file_messages_worker_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *ScanVolumeReply_Record) GetTenant() string {
@@ -3294,7 +3408,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
-	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\x9a\b\n" +
+	"\x06lag_ms\x18\x03 \x01(\x03R\x05lagMs\"\xd9\b\n" +
 	"\x0eCapacityReport\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12X\n" +
 	"\vtotal_bytes\x18\x02 \x01(\x04B7\xea\xf4\x183\n" +
@@ -3331,7 +3445,15 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x18inbound_bytes_per_second\x18+ \x01(\x04R\x15inboundBytesPerSecond\x129\n" +
 	"\x19outbound_bytes_per_second\x18, \x01(\x04R\x16outboundBytesPerSecond\x12\x1d\n" +
 	"\n" +
-	"slow_disks\x18\x14 \x03(\tR\tslowDisks\"!\n" +
+	"slow_disks\x18\x14 \x03(\tR\tslowDisks\x12=\n" +
+	"\rmetadata_room\x18d \x01(\v2\x18.tiercel.v1.MetadataRoomR\fmetadataRoom\"P\n" +
+	"\fMetadataRoom\x12\x1b\n" +
+	"\tlog_bytes\x18\x01 \x01(\x12R\blogBytes\x12#\n" +
+	"\rarchive_bytes\x18\x02 \x01(\x12R\farchiveBytes\"R\n" +
+	"\fTrimMetadata\x12#\n" +
+	"\rcatalog_bytes\x18\x01 \x01(\x04R\fcatalogBytes\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x02 \x01(\x04R\tfreeBytes\"!\n" +
 	"\tSlowDisks\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\")\n" +
 	"\vWrongClocks\x12\x1a\n" +
@@ -3573,7 +3695,7 @@ func file_messages_worker_proto_rawDescGZIP() []byte {
 	return file_messages_worker_proto_rawDescData
 }
 
-var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_messages_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_messages_worker_proto_goTypes = []any{
 	(*AppendRecords)(nil),          // 0: tiercel.v1.AppendRecords
 	(*AppendItem)(nil),             // 1: tiercel.v1.AppendItem
@@ -3584,96 +3706,99 @@ var file_messages_worker_proto_goTypes = []any{
 	(*VolumeReport)(nil),           // 6: tiercel.v1.VolumeReport
 	(*FollowerLag)(nil),            // 7: tiercel.v1.FollowerLag
 	(*CapacityReport)(nil),         // 8: tiercel.v1.CapacityReport
-	(*SlowDisks)(nil),              // 9: tiercel.v1.SlowDisks
-	(*WrongClocks)(nil),            // 10: tiercel.v1.WrongClocks
-	(*OpenVolume)(nil),             // 11: tiercel.v1.OpenVolume
-	(*OpenVolumeReply)(nil),        // 12: tiercel.v1.OpenVolumeReply
-	(*FenceVolume)(nil),            // 13: tiercel.v1.FenceVolume
-	(*FenceVolumeReply)(nil),       // 14: tiercel.v1.FenceVolumeReply
-	(*SettleVolume)(nil),           // 15: tiercel.v1.SettleVolume
-	(*SettleVolumeReply)(nil),      // 16: tiercel.v1.SettleVolumeReply
-	(*ReadVolume)(nil),             // 17: tiercel.v1.ReadVolume
-	(*ReadVolumeReply)(nil),        // 18: tiercel.v1.ReadVolumeReply
-	(*ScanVolume)(nil),             // 19: tiercel.v1.ScanVolume
-	(*ScanVolumeReply)(nil),        // 20: tiercel.v1.ScanVolumeReply
-	(*DropCopy)(nil),               // 21: tiercel.v1.DropCopy
-	(*DropCopyReply)(nil),          // 22: tiercel.v1.DropCopyReply
-	(*CopyDamaged)(nil),            // 23: tiercel.v1.CopyDamaged
-	(*FileUnread)(nil),             // 24: tiercel.v1.FileUnread
-	(*CheckCopy)(nil),              // 25: tiercel.v1.CheckCopy
-	(*VerifyCopy)(nil),             // 26: tiercel.v1.VerifyCopy
-	(*VerifyCopyReply)(nil),        // 27: tiercel.v1.VerifyCopyReply
-	(*ScrubCopies)(nil),            // 28: tiercel.v1.ScrubCopies
-	(*ScrubCopiesReply)(nil),       // 29: tiercel.v1.ScrubCopiesReply
-	(*SettingsChanged)(nil),        // 30: tiercel.v1.SettingsChanged
-	(*ReadExtent)(nil),             // 31: tiercel.v1.ReadExtent
-	(*ReadExtentReply)(nil),        // 32: tiercel.v1.ReadExtentReply
-	(*CopyRecord)(nil),             // 33: tiercel.v1.CopyRecord
-	(*CopyRecordReply)(nil),        // 34: tiercel.v1.CopyRecordReply
-	(*VolumeStopped)(nil),          // 35: tiercel.v1.VolumeStopped
-	(*VolumeFilled)(nil),           // 36: tiercel.v1.VolumeFilled
-	(*ScanVolumeReply_Record)(nil), // 37: tiercel.v1.ScanVolumeReply.Record
-	(*Header)(nil),                 // 38: tiercel.v1.Header
-	(*Error)(nil),                  // 39: tiercel.v1.Error
-	(*Extent)(nil),                 // 40: tiercel.v1.Extent
-	(*Warning)(nil),                // 41: tiercel.v1.Warning
-	(*Settings)(nil),               // 42: tiercel.v1.Settings
+	(*MetadataRoom)(nil),           // 9: tiercel.v1.MetadataRoom
+	(*TrimMetadata)(nil),           // 10: tiercel.v1.TrimMetadata
+	(*SlowDisks)(nil),              // 11: tiercel.v1.SlowDisks
+	(*WrongClocks)(nil),            // 12: tiercel.v1.WrongClocks
+	(*OpenVolume)(nil),             // 13: tiercel.v1.OpenVolume
+	(*OpenVolumeReply)(nil),        // 14: tiercel.v1.OpenVolumeReply
+	(*FenceVolume)(nil),            // 15: tiercel.v1.FenceVolume
+	(*FenceVolumeReply)(nil),       // 16: tiercel.v1.FenceVolumeReply
+	(*SettleVolume)(nil),           // 17: tiercel.v1.SettleVolume
+	(*SettleVolumeReply)(nil),      // 18: tiercel.v1.SettleVolumeReply
+	(*ReadVolume)(nil),             // 19: tiercel.v1.ReadVolume
+	(*ReadVolumeReply)(nil),        // 20: tiercel.v1.ReadVolumeReply
+	(*ScanVolume)(nil),             // 21: tiercel.v1.ScanVolume
+	(*ScanVolumeReply)(nil),        // 22: tiercel.v1.ScanVolumeReply
+	(*DropCopy)(nil),               // 23: tiercel.v1.DropCopy
+	(*DropCopyReply)(nil),          // 24: tiercel.v1.DropCopyReply
+	(*CopyDamaged)(nil),            // 25: tiercel.v1.CopyDamaged
+	(*FileUnread)(nil),             // 26: tiercel.v1.FileUnread
+	(*CheckCopy)(nil),              // 27: tiercel.v1.CheckCopy
+	(*VerifyCopy)(nil),             // 28: tiercel.v1.VerifyCopy
+	(*VerifyCopyReply)(nil),        // 29: tiercel.v1.VerifyCopyReply
+	(*ScrubCopies)(nil),            // 30: tiercel.v1.ScrubCopies
+	(*ScrubCopiesReply)(nil),       // 31: tiercel.v1.ScrubCopiesReply
+	(*SettingsChanged)(nil),        // 32: tiercel.v1.SettingsChanged
+	(*ReadExtent)(nil),             // 33: tiercel.v1.ReadExtent
+	(*ReadExtentReply)(nil),        // 34: tiercel.v1.ReadExtentReply
+	(*CopyRecord)(nil),             // 35: tiercel.v1.CopyRecord
+	(*CopyRecordReply)(nil),        // 36: tiercel.v1.CopyRecordReply
+	(*VolumeStopped)(nil),          // 37: tiercel.v1.VolumeStopped
+	(*VolumeFilled)(nil),           // 38: tiercel.v1.VolumeFilled
+	(*ScanVolumeReply_Record)(nil), // 39: tiercel.v1.ScanVolumeReply.Record
+	(*Header)(nil),                 // 40: tiercel.v1.Header
+	(*Error)(nil),                  // 41: tiercel.v1.Error
+	(*Extent)(nil),                 // 42: tiercel.v1.Extent
+	(*Warning)(nil),                // 43: tiercel.v1.Warning
+	(*Settings)(nil),               // 44: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
-	38, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
+	40, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	38, // 2: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	40, // 2: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
 	3,  // 3: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	39, // 4: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	40, // 5: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	38, // 6: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	38, // 7: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	41, // 4: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	42, // 5: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	40, // 6: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	40, // 7: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
 	6,  // 8: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
 	8,  // 9: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	39, // 10: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	41, // 10: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
 	7,  // 11: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	41, // 12: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	38, // 13: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	38, // 14: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	39, // 15: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	38, // 16: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	38, // 17: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	39, // 18: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	38, // 19: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	38, // 20: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	39, // 21: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	38, // 22: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	38, // 23: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	39, // 24: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	38, // 25: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	38, // 26: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	39, // 27: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	37, // 28: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	38, // 29: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	38, // 30: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	39, // 31: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	38, // 32: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	38, // 33: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	39, // 34: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	38, // 35: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	38, // 36: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	39, // 37: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	42, // 38: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	38, // 39: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	40, // 40: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	38, // 41: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	39, // 42: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	38, // 43: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	40, // 44: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	38, // 45: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	39, // 46: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	40, // 47: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	40, // 48: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	43, // 12: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	9,  // 13: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
+	40, // 14: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	40, // 15: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	41, // 16: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 17: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	40, // 18: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	41, // 19: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 20: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	40, // 21: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	41, // 22: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 23: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	40, // 24: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	41, // 25: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 26: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	40, // 27: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	41, // 28: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	39, // 29: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	40, // 30: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	40, // 31: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	41, // 32: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	40, // 33: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	40, // 34: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	41, // 35: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	40, // 36: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	40, // 37: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	41, // 38: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	44, // 39: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	40, // 40: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	42, // 41: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	40, // 42: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	41, // 43: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	40, // 44: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	42, // 45: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	40, // 46: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	41, // 47: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	42, // 48: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	42, // 49: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }
@@ -3691,7 +3816,7 @@ func file_messages_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_worker_proto_rawDesc), len(file_messages_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   38,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tiercel/actors/runtime"
+	"tiercel/cluster/compaction"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -61,22 +62,16 @@ func (g *Gateway) onUpdatePin(ctx *runtime.Context, m *messages.UpdatePin) {
 func (g *Gateway) onListPins(ctx *runtime.Context, m *messages.ListPins) {
 	pins := g.cfg.Pins
 	pins.expire(g.now, m.Short)
-	open := make(map[uint64]bool, len(m.Volumes)) // not named by an earlier pin of the reply
-	for _, id := range m.Volumes {
-		open[id] = true
+	var held []*messages.ReaderPin
+	for _, id := range slices.Sorted(maps.Keys(pins.byID)) {
+		held = append(held, pins.byID[id].ReaderPin)
 	}
 	reply := &messages.ListPinsReply{Header: messages.ReplyHeader(m.Header), Node: string(ctx.Runtime().Node())}
-	for _, id := range slices.Sorted(maps.Keys(pins.byID)) {
-		held := pins.byID[id]
-		named := &messages.ReaderPin{Kind: held.Kind, Tenant: held.Tenant, Path: held.Path}
-		for _, volume := range held.Volumes {
-			if open[volume] {
-				named.Volumes, open[volume] = append(named.Volumes, volume), false
-			}
-		}
+	held, reply.Tenants = compaction.Honored(held, m)
+	for _, named := range held {
 		if n := len(reply.Pins); n == maxNamedPins.Get(ctx) {
 			reply.Pins[n-1].Volumes = append(reply.Pins[n-1].Volumes, named.Volumes...)
-		} else if len(named.Volumes) > 0 {
+		} else {
 			reply.Pins = append(reply.Pins, named)
 		}
 	}

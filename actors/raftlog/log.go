@@ -91,6 +91,7 @@ type Log struct {
 	changing        uint64 // index of the newest configuration change
 	snapshotRows    uint64 // of the catalog at its newest snapshot, or when it was loaded
 	bytesSinceSnap  int64
+	snapshotAt      time.Time // when the last one began
 	snapshotting    bool
 	hurried         bool         // the catalog was told to hurry with the snapshot in progress
 	previous        uint64       // index of the snapshot before the newest
@@ -221,9 +222,10 @@ func (l *Log) handle(ctx *runtime.Context, msg any) {
 		l.onSuperseded(ctx, m.ClusterId, m.Generation, m.Fork)
 	case *supersededNoted:
 		l.onSupersededNoted(ctx, m)
+	case *messages.TrimMetadata:
+		l.onTrim(ctx, m)
 	case retryDisk:
-		l.pausing = false
-		l.advanceAll(ctx)
+		l.onRetryDisk(ctx)
 	}
 }
 

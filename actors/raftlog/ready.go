@@ -173,6 +173,11 @@ func (l *Log) onPersisted(ctx *runtime.Context, m *persisted) {
 	l.advanceAll(ctx)
 }
 
+func (l *Log) onRetryDisk(ctx *runtime.Context) {
+	l.pausing = false
+	l.advanceAll(ctx)
+}
+
 const entryOverheadBytes = 32
 
 // stored gives Raft's storage what is on disk now.

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -31,8 +32,29 @@ func (l *Log) maybeSnapshot(ctx *runtime.Context) {
 		return
 	}
 	l.snapshotting, l.hurried, l.storage.wanted = true, false, false
-	l.bytesSinceSnap = 0
+	l.bytesSinceSnap, l.snapshotAt = 0, ctx.Now()
 	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.TakeSnapshot{})
+}
+
+// On a disk that is short of space, a snapshot follows a part of the usual distance, or a pause that grows with the
+// catalog. That keeps the log short, and frees the space of deleted rows.
+const (
+	trimDivisor       = 8
+	trimPause         = 10 * time.Second
+	trimBytesPerPause = 32 << 20
+)
+
+func (l *Log) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
+	rested := ctx.Now().Sub(l.snapshotAt) >= trimPause*time.Duration(1+m.CatalogBytes/trimBytesPerPause)
+	// A snapshot that cannot fit would only take the last space from the log.
+	if !l.snapshotting && m.FreeBytes > m.CatalogBytes &&
+		(l.bytesSinceSnap >= l.snapshotEvery()/trimDivisor || rested && l.bytesSinceSnap > 0) {
+		l.storage.wanted = true
+		l.maybeSnapshot(ctx)
+	}
+	if l.leading {
+		ctx.Send(ctx.Runtime().Local(messages.ArchivePath), m)
+	}
 }
 
 // hurryDivisor divides the distance between two snapshots. A snapshot is paced until the log has grown by that much.

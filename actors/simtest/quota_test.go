@@ -271,3 +271,21 @@ func TestStory_QuotasAreListedLoweredTakenAwayAndForecast(t *testing.T) {
 	require.Len(t, all.Quotas, 1)
 	assert.Empty(t, p.story.bad)
 }
+
+func TestStory_UnfinishedOverwritesAreBoundedByTheAllowance(t *testing.T) {
+	const size = 1 << 20
+	p := newProbe(t, 39)
+	p.limit(size)
+	first := p.openUpload("/models/f", size)
+	require.Nil(t, p.tryPart(first, 0, size))
+	require.Nil(t, p.finishUpload("/models/f", first, size))
+
+	declared := p.openUpload("/models/f", size)
+	for range 15 {
+		p.openUpload("/models/f", size)
+	}
+	assert.EqualValues(t, model.CodeQuotaExceeded, p.tryUpload("/models/f", size).Error.GetCode())
+	assert.EqualValues(t, model.CodeQuotaExceeded, p.tryPart(p.openUpload("/models/f", 0), 0, size).GetCode())
+	ask[*messages.MutationReply](p, gatewayPath, &messages.DropUpload{Header: p.header(), Upload: declared})
+	p.openUpload("/models/f", size)
+}

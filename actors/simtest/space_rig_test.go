@@ -27,12 +27,14 @@ const (
 type diskSize struct {
 	capacity, reserve uint64
 	fullShare         float64 // the setting disk.full_used_share
+	whole             bool    // capacity is that of the file system, so log and snapshots count, too
 }
 
 var (
 	largeDisk       = diskSize{capacity: 32 << 20, reserve: 1 << 20, fullShare: 0.9}
 	fullAtWatermark = diskSize{capacity: 2 << 20, reserve: 64 << 10, fullShare: 0.8}
 	fullAtReserve   = diskSize{capacity: 2 << 20, reserve: 400 << 10, fullShare: 0.9}
+	wholeDisk       = diskSize{capacity: 3 << 20, reserve: 1 << 20, fullShare: 0.9, whole: true}
 )
 
 // usable returns how many bytes of the disk tier 1 may fill.
@@ -120,6 +122,9 @@ func newSpaceWorld(t *testing.T, p spaceParams) *spaceWorld {
 func (w *spaceWorld) addHost(s *site, fs *vfs.MemFS, disk diskSize, older bool) {
 	h := &host{story: s.story, number: len(s.hosts) + 1}
 	h.name, h.older = model.NodeID(fmt.Sprintf("%sn-%d", s.prefix, h.number)), older
+	if disk.whole {
+		fs.SetCapacity(int64(disk.capacity))
+	}
 	h.tune = func(opt *actors.Options) {
 		usual := actors.DefaultOptions()
 		opt.Tick, opt.HeartbeatInterval, opt.HashEvery = usual.Tick, time.Second, 100

@@ -7,6 +7,7 @@ import (
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
+	"tiercel/cluster/placement"
 	"tiercel/cluster/warning"
 	"tiercel/messages"
 	"tiercel/store/datadir"
@@ -93,6 +94,8 @@ type reportDue struct{}
 
 type capacityRead struct {
 	total, free, used int64
+	ballast           int64
+	catalog           datadir.CatalogUse
 	err               error
 	disk              diskCounter
 	probed            bool
@@ -107,12 +110,14 @@ type capacityRead struct {
 func (w *Worker) readCapacity(ctx *runtime.Context, extra bool) {
 	fs, volumes, busy, probe := ctx.Runtime().FS(), w.cfg.Volumes, w.cfg.DiskBusy, w.disk.probeDue(ctx.Now())
 	w.disk.probing = w.disk.probing || probe
+	keepBallast, ballast := w.cfg.KeepBallast, placement.Reserve{BaseBytes: w.cfg.ReserveBytes}.WantedBallast()
 	w.atDisk(ctx, func() any {
-		total, free, err := fs.Usage()
-		r := &capacityRead{
-			total: total, free: free, used: volumes.Bytes(), err: err, probed: probe,
-			disk: readDisk(busy), extra: extra,
+		r := &capacityRead{probed: probe, disk: readDisk(busy), extra: extra}
+		if ballast > 0 {
+			r.ballast, r.catalog = keepBallast(int64(ballast)), datadir.MeasureCatalog(fs)
 		}
+		r.total, r.free, r.err = fs.Usage()
+		r.used = volumes.Bytes()
 		if probe {
 			r.probeErr = datadir.ProbeDisk(fs)
 		}
@@ -138,8 +143,10 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 	w.restoreFiles(ctx, m.missing)
 	w.load.measure(ctx.Now(), m.disk)
 	states := w.cfg.Volumes.States()
+	w.reserve.update(w.cfg.ReserveBytes, m.catalog, m.ballast)
 	w.capacity = w.capacityReport(ctx, m, states)
 	if !m.extra {
+		w.reserve.trim(ctx, w.capacity)
 		sync, probe := w.syncs.report()
 		w.syncMicros = uint64(sync.Microseconds())
 		if probe {
@@ -159,17 +166,19 @@ func (w *Worker) onCapacityRead(ctx *runtime.Context, m *capacityRead) {
 
 func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []volume.State) *messages.CapacityReport {
 	total, free := uint64(max(m.total, 0)), uint64(max(m.free, 0))
-	wholeTotal, wholeWritable :=
-		total, writableBytes(total, free, w.cfg.ReserveBytes, w.settings.GetReadOnlyUsedShare())
+	wholeTotal, wholeFree, share := total, free, w.settings.GetReadOnlyUsedShare()
+	wholeWritable := writableBytes(total, free, w.reserve.OfFileSystem(), share)
+	writable := wholeWritable
 	if cap := w.cfg.CapacityBytes; cap != 0 && cap < total {
 		total = cap
 		free = min(free, cap-min(cap, uint64(m.used)))
+		writable = min(writableBytes(total, free, w.reserve.OfCapacity(), share),
+			writableBytes(wholeTotal, wholeFree, w.reserve.OfFileSystem(), 0))
 	}
 	failing := w.disk.failing
 	if m.err != nil {
 		failing = "the disk's capacity cannot be read: " + m.err.Error()
 	}
-	writable := writableBytes(total, free, w.cfg.ReserveBytes, w.settings.GetReadOnlyUsedShare())
 	if failing != "" {
 		writable = 0
 	}
@@ -184,6 +193,9 @@ func (w *Worker) capacityReport(ctx *runtime.Context, m *capacityRead, states []
 		DiskType: w.cfg.DiskType, AcceptsWrites: writable > 0, WritableBytes: writable, Volumes: uint64(len(states)),
 		IoLoad: w.load.whole, IoLoadKnown: true, Failing: failing, DamagedVolumes: damaged,
 		FileSystem: w.cfg.FileSystem, FileSystemTotalBytes: wholeTotal, FileSystemWritableBytes: wholeWritable,
+	}
+	if m.err == nil {
+		report.MetadataRoom = w.reserve.MetadataRoom(wholeFree, total, free)
 	}
 	if w.cfg.Notices != nil {
 		warning.AddTo(report, w.cfg.Notices())

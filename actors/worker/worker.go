@@ -24,6 +24,8 @@ type Config struct {
 	// ReserveBytes of the disk are kept free of new content, so that the log, snapshots, seals and deletes still
 	// succeed when users have filled the disk.
 	ReserveBytes uint64
+	// KeepBallast is that of the data directory. It is needed if there is a reserve.
+	KeepBallast func(size int64) int64
 	// CapacityBytes caps what is reported as total; 0: the file system's size.
 	CapacityBytes uint64
 	// FileSystem identifies the file system under the data directory among all machines, so
@@ -44,6 +46,8 @@ type Config struct {
 
 // Worker is the actor.
 type Worker struct {
+	reserve reserve
+
 	cfg                  Config
 	open                 map[uint64]*openVolume
 	peers                map[string]*peer // running pipelines, by node

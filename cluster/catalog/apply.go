@@ -39,7 +39,9 @@ func (c *Catalog) Apply(index uint64, cmd *messages.Command) (*messages.CommandR
 		defer c.End()
 	}
 	c.state.Tick(cmd)
+	c.state.NoRoom = cmd.NoRoom
 	res := c.state.Admit(core.Entry{Index: index, Cmd: cmd}, c.state.DispatchLinked)
+	c.state.NoRoom = false
 	if err := c.finishEntry(index); err != nil {
 		return nil, err
 	}

@@ -139,6 +139,9 @@ func (c *Catalog) dispatch(e core.Entry) *result {
 	if _, first := e.Cmd.Kind.(*messages.Command_Bootstrap); !first && c.state.ClusterRow == nil {
 		return refusal.New("not_bootstrapped")
 	}
+	if e.Cmd.NoRoom && e.Cmd.GetPutFile() != nil { // the master has left out its attributes
+		return refusal.New("no_room")
+	}
 	c.noteClock(e)
 	return r.apply(e)
 }

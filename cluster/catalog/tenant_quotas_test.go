@@ -264,3 +264,20 @@ func TestRemoveQuota_OfATenantWithoutFilesLeavesNoRow(t *testing.T) {
 	bytes, files := r.used()
 	assert.Equal(t, []int64{10, 1}, []int64{bytes, files}, "who has files is kept")
 }
+
+func TestNoRoom_RefusesGrowthButNotDeletesOrRepeats(t *testing.T) {
+	r := newRig(t)
+	marked := func(cmd *messages.Command) *messages.Command { cmd.NoRoom = true; return cmd }
+	put := r.inSession(r.put("/a"))
+	version := r.mustDo(put).Version
+	put.Kind = &messages.Command_PutFile{PutFile: &messages.PutFile{}}
+	assert.Equal(t, version, r.mustDo(marked(put)).Version, "the first attempt has succeeded")
+	r.refuses(model.CodeClusterFull, marked(&messages.Command{Kind: put.Kind}))
+	r.mustDo(&messages.Command{Kind: &messages.Command_SetVersioning{SetVersioning: &messages.SetVersioning{
+		Tenant: "default", Prefix: "/", State: messages.VersioningState_VERSIONING_ENABLED,
+	}}})
+	marker := deleteFile("/missing", &messages.Conditions{MarkMissing: true})
+	r.mustDo(marker)
+	r.refuses(model.CodeClusterFull, marked(marker))
+	r.mustDo(marked(deleteFile("/a", nil)))
+}

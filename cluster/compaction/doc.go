@@ -7,6 +7,7 @@
 //
 // space.go has the account of dead and pinned space, and says how much to evict. pins.go says what a backup holds.
 //
-// Invariants: at most MaxRetiring volumes with MaxRetiringBytes of content retire concurrently, plus MaxSalvage damaged
-// ones. A volume that is not verified yet, or has a lost range, is chosen only if it has no live content.
+// Invariants: for each worker and tier, no volume is chosen beyond MaxRetiring with MaxRetiringBytes of content, plus
+// MaxSalvage damaged ones. A volume that is not verified yet, or has a lost range, is chosen only if it has no live
+// content.
 package compaction

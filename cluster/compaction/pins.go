@@ -2,6 +2,7 @@ package compaction
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -30,6 +31,50 @@ func Pinned(pins []*messages.BackupPin, row *messages.VolumeRow) bool {
 // Emptied reports whether a volume has no live data and can get none. Only pins keep it from being dropped.
 func Emptied(row *messages.VolumeRow) bool {
 	return row.State == messages.VolumeState_RETIRING && row.LiveBytes == 0
+}
+
+// maxPinTenants limits the tenants that one node names, so that they fit into a message.
+const maxPinTenants = 1024
+
+// Honored returns the pins of a node's readers that hold the volumes of a request, each volume once, and the tenants
+// whose downloads need those volumes. pins is ordered from oldest to newest.
+//
+// A download holds nothing if the older ones of its tenant have used up the allowance. It counts the size of its
+// content, or that of the whole volumes if a disk is short of space.
+func Honored(pins []*messages.ReaderPin, req *messages.ListPins) (honored []*messages.ReaderPin, tenants []string) {
+	unheld := make(map[uint64]uint64, len(req.Volumes)) // the size of each volume
+	for i, id := range req.Volumes {
+		unheld[id] = 0
+		if i < len(req.VolumeBytes) {
+			unheld[id] = req.VolumeBytes[i]
+		}
+	}
+	spent := make(map[string]int64)
+	for _, pin := range pins {
+		download := pin.Kind == messages.PinKind_PIN_DOWNLOAD
+		if allowance, limited := req.AllowanceBytes[pin.Tenant]; limited && download && spent[pin.Tenant] >= allowance {
+			continue
+		}
+		named, bytes := &messages.ReaderPin{Kind: pin.Kind, Tenant: pin.Tenant, Path: pin.Path}, uint64(0)
+		for _, id := range pin.Volumes {
+			if size, ok := unheld[id]; ok {
+				named.Volumes, bytes = append(named.Volumes, id), bytes+size
+				delete(unheld, id)
+			}
+		}
+		if len(named.Volumes) == 0 {
+			continue
+		}
+		honored = append(honored, named)
+		if !req.Short {
+			bytes = min(bytes, pin.Bytes)
+		}
+		if download {
+			spent[pin.Tenant] += int64(bytes)
+		}
+	}
+	tenants = slices.Sorted(maps.Keys(spent))
+	return honored, tenants[:min(len(tenants), maxPinTenants)]
 }
 
 // Advice says which pins hold dead space and how to end them, or returns "" if none does. It names no tenant or path.

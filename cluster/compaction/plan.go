@@ -10,13 +10,15 @@ import (
 
 // Limits of one plan.
 const (
-	// MaxRetiring limits how many volumes with content are emptied concurrently.
+	// MaxRetiring limits how many volumes with content are emptied concurrently, for each worker and tier.
 	MaxRetiring = 4
-	// MaxRetiringBytes bounds their live content; one volume is always allowed.
+	// MaxRetiringInCluster bounds the work of one round.
+	MaxRetiringInCluster = 256
+	// MaxRetiringBytes bounds their live content for each worker and tier; one volume is always allowed.
 	MaxRetiringBytes = 4 << 30
 	// MaxDead limits how many volumes without content are retired at a time.
 	MaxDead = 64
-	// MaxSalvage limits how many damaged volumes retire concurrently. The limit is separate because such a volume stays
+	// MaxSalvage is MaxRetiring for damaged volumes. The limit is separate because such a volume stays
 	// until its unreadable files are deleted.
 	MaxSalvage = 16
 	// DefaultDeadShare is used until the cluster has settings; nothing is merged then.
@@ -40,7 +42,7 @@ func Plan(
 	rows = slices.DeleteFunc(slices.Clone(rows), (*messages.VolumeRow).AwaitsScan)
 	p := planner{
 		deadShare: DeadShareOf(settings), mergeBelow: settings.GetMergeBelowBytes(), open: make(map[uint32]bool),
-		pressure: pressure,
+		pressure: pressure, loads: make(map[slot]load),
 	}
 	for _, row := range rows {
 		p.count(row)
@@ -53,7 +55,7 @@ func Plan(
 	}
 	for _, row := range rows {
 		if row.State == messages.VolumeState_SEALED && Damaged(row) {
-			p.salvage(row)
+			p.take(row, "each of its copies is damaged; what can be read is moved")
 		}
 	}
 	for _, row := range p.worthIt(rows) {
@@ -70,9 +72,41 @@ type planner struct {
 	open       map[uint32]bool // tiers with an open volume to move content to
 	dead       int             // retiring volumes without content
 	retiring   int             // retiring volumes with content
-	bytes      uint64          // of that content
-	salvaged   int             // with content, and damaged in every copy
+	loads      map[slot]load
 	choices    []Choice
+}
+
+// slot is what the limits apply to, so that a slow worker or a tier without room delays no other.
+type slot struct {
+	node    string
+	tier    uint32
+	damaged bool
+}
+
+// load is what retires in a slot.
+type load struct{ volumes, bytes int64 }
+
+// occupy adds a volume to the loads of its workers, or subtracts it.
+func (p *planner) occupy(row *messages.VolumeRow, sign int64) {
+	if !Damaged(row) {
+		p.retiring += int(sign)
+	}
+	for _, m := range row.Members {
+		s := slot{m.Node, row.Tier, Damaged(row)}
+		p.loads[s] = load{p.loads[s].volumes + sign, p.loads[s].bytes + sign*row.LiveBytes}
+	}
+}
+
+// fits reports whether one more volume may retire within the limits.
+func (p *planner) fits(row *messages.VolumeRow) bool {
+	return !slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool {
+		l := p.loads[slot{m.Node, row.Tier, Damaged(row)}]
+		if Damaged(row) {
+			return l.volumes >= MaxSalvage
+		}
+		return p.retiring >= MaxRetiringInCluster || l.volumes >= MaxRetiring ||
+			l.volumes > 0 && l.bytes+row.LiveBytes > MaxRetiringBytes
+	})
 }
 
 func choice(row *messages.VolumeRow, cause string) Choice {
@@ -87,11 +121,8 @@ func (p *planner) count(row *messages.VolumeRow) {
 	case row.State != messages.VolumeState_RETIRING:
 	case row.LiveBytes <= 0:
 		p.dead++
-	case Damaged(row):
-		p.salvaged++
-	default:
-		p.retiring++
-		p.bytes += uint64(row.LiveBytes)
+	case readable(row): // else it may stay for ever
+		p.occupy(row, 1)
 	}
 }
 
@@ -127,14 +158,6 @@ func Damaged(row *messages.VolumeRow) bool {
 	return damaged && row.GetLiveBytes() > 0
 }
 
-// salvage chooses a volume that is damaged in every copy, so that its readable records are moved.
-func (p *planner) salvage(row *messages.VolumeRow) {
-	if p.canEmpty(row) && p.salvaged < MaxSalvage {
-		p.salvaged++
-		p.choices = append(p.choices, choice(row, "each of its copies is damaged; what can be read is moved"))
-	}
-}
-
 // worthIt lists the volumes with enough dead bytes, the deadest first.
 func (p *planner) worthIt(rows []*messages.VolumeRow) []*messages.VolumeRow {
 	var due []*messages.VolumeRow
@@ -154,15 +177,14 @@ func onShortDisk(row *messages.VolumeRow, short func(node string) bool) bool {
 	return slices.ContainsFunc(row.Members, func(m *messages.VolumeMember) bool { return short(m.Node) })
 }
 
-// take chooses a volume with content, unless it cannot be emptied or a limit is reached.
-func (p *planner) take(row *messages.VolumeRow, cause string) {
-	live := uint64(row.LiveBytes)
-	if !p.canEmpty(row) || p.retiring >= MaxRetiring || p.retiring > 0 && p.bytes+live > MaxRetiringBytes {
-		return
+// take chooses a volume with content. It reports false if the volume cannot be emptied or a limit is reached.
+func (p *planner) take(row *messages.VolumeRow, cause string) bool {
+	if !p.canEmpty(row) || !p.fits(row) {
+		return false
 	}
-	p.retiring++
-	p.bytes += live
+	p.occupy(row, 1)
 	p.choices = append(p.choices, choice(row, cause))
+	return true
 }
 
 // canEmpty reports whether a volume can be emptied now.
@@ -185,14 +207,21 @@ func (p *planner) merge(rows []*messages.VolumeRow) {
 				small = append(small, row)
 			}
 		}
-		if len(small) < 2 || MaxRetiring-p.retiring < 2 {
+		if len(small) < 2 {
 			continue
 		}
 		slices.SortStableFunc(small, func(a, b *messages.VolumeRow) int {
 			return cmp.Compare(a.SealedEnd, b.SealedEnd)
 		})
+		var taken []*messages.VolumeRow
 		for _, row := range small {
-			p.take(row, fmt.Sprintf("it has only %d bytes and is merged with others", row.SealedEnd))
+			if p.take(row, fmt.Sprintf("it has only %d bytes and is merged with others", row.SealedEnd)) {
+				taken = append(taken, row)
+			}
+		}
+		if len(taken) == 1 {
+			p.occupy(taken[0], -1)
+			p.choices = p.choices[:len(p.choices)-1]
 		}
 	}
 }

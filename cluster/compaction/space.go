@@ -23,6 +23,8 @@ type Space struct {
 	Squeezed map[string]bool
 	// Maintenance has the workers whose hosts are in maintenance.
 	Maintenance map[string]bool
+	// Offline has the workers that have not reported lately.
+	Offline map[string]bool
 	// Awaited has the workers that are not decommissioned and have not left. Repairing is true while a job restores
 	// missing copies.
 	Awaited   map[string]bool
@@ -39,15 +41,15 @@ func (s *Space) shortfall(node string, freeing int64) uint64 {
 // Short reports whether the disk of a worker is short of space.
 func (s *Space) Short(node string) bool { return s.shortfall(node, 0) > 0 }
 
-// Movable returns the rows that Plan should look at. It leaves out the emptied volumes that pins hold, and most sealed
-// volumes that a backup holds: to compact them takes more space until the backup expires.
+// Movable returns the rows that Plan should look at. It leaves out stranded volumes, the emptied ones that pins hold,
+// and most sealed volumes that a backup holds: to compact them takes more space until the backup expires.
 func (s *Space) Movable() []*messages.VolumeRow {
 	read := s.read()
 	return slices.DeleteFunc(slices.Clone(s.Rows), func(row *messages.VolumeRow) bool {
 		if Emptied(row) {
 			return read[row.Id] || Pinned(s.Backups, row)
 		}
-		return row.State == messages.VolumeState_SEALED && !Damaged(row) &&
+		return s.stranded(row) || row.State == messages.VolumeState_SEALED && !Damaged(row) &&
 			(Pinned(s.Backups, row) && !s.overdue(row) || s.awaitsMaintenance(row) || s.awaitsRepair(row))
 	})
 }
@@ -211,7 +213,7 @@ func (s *Space) Report() *messages.SpaceReport {
 			r.PinnedBytes += dead[row.Id]
 			r.Unpinning = r.Unpinning || wanted && !Pinned(lasting, row)
 		} else {
-			r.Reclaiming = r.Reclaiming || wanted && s.freeable(row, s.Pressure(row))
+			r.Reclaiming = r.Reclaiming || wanted && !s.stranded(row) && s.freeable(row, s.Pressure(row))
 		}
 	}
 	for i, b := range s.Backups {

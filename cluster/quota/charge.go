@@ -2,6 +2,7 @@ package quota
 
 import (
 	"cmp"
+	"math"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -72,5 +73,22 @@ func Fits(row *messages.TenantRow, more int64) bool {
 
 // FitsFiles reports whether a tenant may have more files. It is always true if more <= 0.
 func FitsFiles(row *messages.TenantRow, more int64) bool {
-	return row.GetFileLimit() == nil || more <= 0 || more <= row.FileLimit.Files-row.Files
+	return more <= 0 || more <= MaxFiles(row)-row.GetFiles()
+}
+
+// A row takes space even if it is charged no bytes. So a limit on bytes implies a limit on files.
+const (
+	impliedFiles        = 10_000
+	bytesPerImpliedFile = 512
+)
+
+// MaxFiles returns how many files a tenant may have.
+func MaxFiles(row *messages.TenantRow) int64 {
+	switch {
+	case row.GetFileLimit() != nil:
+		return row.FileLimit.Files
+	case row.GetLimited():
+		return impliedFiles + row.LimitBytes/bytesPerImpliedFile
+	}
+	return math.MaxInt64
 }

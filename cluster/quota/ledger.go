@@ -28,24 +28,34 @@ type Account struct {
 	UsedBytes  int64
 }
 
+// minAllowanceBytes lets many clients of a small tenant replace its files concurrently.
+const minAllowanceBytes = 16 << 20
+
+// Allowance returns how many bytes a tenant may keep on disk beyond its limit, for each of two causes: writes in flight
+// that replace files, and downloads of deleted content. It is enough for all of the tenant's files at once.
+func (a Account) Allowance() int64 { return max(a.LimitBytes, a.UsedBytes, minAllowanceBytes) }
+
 // Request is a request to reserve space for a write.
 type Request struct {
 	Key       Key
 	Tenant    string
+	Bytes     int64  // charge of its content
 	MoreBytes int64  // total growth of the usage; may be 0 or negative
 	Upload    uint64 // id of its staged upload, or 0
 }
 
 // Ledger tracks reservations. Create it with NewLedger.
 type Ledger struct {
-	holds    map[Key]hold
-	uploads  map[uint64]staged // inherited from an earlier master
-	reserved map[string]int64  // by tenant: the sum of both
+	holds     map[Key]hold
+	uploads   map[uint64]staged // inherited from an earlier master
+	reserved  map[string]int64  // by tenant: the sum of both
+	replacing map[string]int64  // by tenant: the sum over holds
 }
 
 type hold struct {
 	tenant     string
 	bytes      int64
+	replacing  int64 // bytes of the write that the file at its path pays for
 	lastActive time.Time
 }
 
@@ -56,7 +66,10 @@ type staged struct {
 
 // NewLedger returns an empty ledger.
 func NewLedger() *Ledger {
-	return &Ledger{holds: make(map[Key]hold), uploads: make(map[uint64]staged), reserved: make(map[string]int64)}
+	return &Ledger{
+		holds: make(map[Key]hold), uploads: make(map[uint64]staged), reserved: make(map[string]int64),
+		replacing: make(map[string]int64),
+	}
 }
 
 // Inherit reserves the bytes that an upload staged under an earlier master. The next Reserve for the upload replaces
@@ -64,7 +77,7 @@ func NewLedger() *Ledger {
 func (l *Ledger) Inherit(upload uint64, tenant string, bytes int64) {
 	l.UploadEnded(upload)
 	l.uploads[upload] = staged{tenant, bytes}
-	l.add(tenant, bytes)
+	add(l.reserved, tenant, bytes)
 }
 
 // Reserve replaces a write's hold with one for its total size, and reports whether there is a hold now. The refusal is
@@ -74,19 +87,25 @@ func (l *Ledger) Reserve(a Account, req Request, now time.Time) (held bool, refu
 		l.UploadEnded(req.Upload)
 	}
 	l.Release(req.Key)
-	if !a.Limited || req.MoreBytes <= 0 {
+	h := hold{tenant: req.Tenant, bytes: max(req.MoreBytes, 0), lastActive: now}
+	h.replacing = max(req.Bytes-h.bytes, 0)
+	if !a.Limited || h.bytes+h.replacing == 0 {
 		return false, nil
 	}
 	reserved := l.reserved[req.Tenant]
-	if a.UsedBytes+reserved > a.LimitBytes-req.MoreBytes {
+	if h.bytes > 0 && a.UsedBytes+reserved > a.LimitBytes-h.bytes {
 		return false, refuse(a, req, reserved)
+	}
+	if others := l.replacing[req.Tenant]; h.replacing > 0 && others > a.Allowance()-h.replacing {
+		return false, refuseReplacing(a, req, others)
 	}
 	if len(l.holds) >= MaxHolds {
 		return false, model.Errorf(model.CodeOverloaded, "reserve",
 			"%d writes of tenants with quotas are in flight; try again", len(l.holds))
 	}
-	l.holds[req.Key] = hold{tenant: req.Tenant, bytes: req.MoreBytes, lastActive: now}
-	l.add(req.Tenant, req.MoreBytes)
+	l.holds[req.Key] = h
+	add(l.reserved, h.tenant, h.bytes)
+	add(l.replacing, h.tenant, h.replacing)
 	return true, nil
 }
 
@@ -99,6 +118,14 @@ func refuse(a Account, req Request, reserved int64) error {
 		With("reserved_bytes", decimal(reserved)).With("asked_bytes", decimal(req.MoreBytes))
 }
 
+func refuseReplacing(a Account, req Request, others int64) error {
+	return model.Errorf(model.CodeQuotaExceeded, "reserve",
+		"tenant %s has %d bytes in unfinished writes that replace files, its allowance for them is %d, and this write "+
+			"needs %d; try again when they have ended", req.Tenant, others, a.Allowance(), req.Bytes).
+		With("tenant", req.Tenant).With("limit_bytes", decimal(a.LimitBytes)).With("used_bytes", decimal(a.UsedBytes)).
+		With("reserved_bytes", decimal(others)).With("asked_bytes", decimal(req.Bytes))
+}
+
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
 // Release ends a write's hold, if it has one. Once a write is committed its bytes are
@@ -106,7 +133,8 @@ func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 func (l *Ledger) Release(key Key) {
 	if h, ok := l.holds[key]; ok {
 		delete(l.holds, key)
-		l.add(h.tenant, -h.bytes)
+		add(l.reserved, h.tenant, -h.bytes)
+		add(l.replacing, h.tenant, -h.replacing)
 	}
 }
 
@@ -114,13 +142,13 @@ func (l *Ledger) Release(key Key) {
 func (l *Ledger) UploadEnded(upload uint64) {
 	if s, ok := l.uploads[upload]; ok {
 		delete(l.uploads, upload)
-		l.add(s.tenant, -s.bytes)
+		add(l.reserved, s.tenant, -s.bytes)
 	}
 }
 
-func (l *Ledger) add(tenant string, bytes int64) {
-	if l.reserved[tenant] += bytes; l.reserved[tenant] == 0 {
-		delete(l.reserved, tenant)
+func add(sums map[string]int64, tenant string, bytes int64) {
+	if sums[tenant] += bytes; sums[tenant] == 0 {
+		delete(sums, tenant)
 	}
 }
 

@@ -195,3 +195,12 @@ func TestInherit_WhatIsReadTwiceFromTheCatalogCountsOnce(t *testing.T) {
 	l.UploadEnded(7)
 	assert.Zero(t, l.Reserved("a"))
 }
+
+func TestFitsFiles_ALimitOnBytesAlsoBoundsEmptyFiles(t *testing.T) {
+	row := &messages.TenantRow{Limited: true, LimitBytes: 1 << 20, Files: 12_047}
+	assert.True(t, quota.FitsFiles(row, 1))
+	assert.False(t, quota.FitsFiles(row, 2))
+	row.FileLimit = &messages.FileLimit{Files: 20_000}
+	assert.True(t, quota.FitsFiles(row, 2), "an explicit limit replaces the implied one")
+	assert.True(t, quota.FitsFiles(nil, 1<<40))
+}

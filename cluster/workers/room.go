@@ -1,6 +1,8 @@
 package workers
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -79,4 +81,34 @@ func (v *View) OthersHaveRoom(t model.Tier, now time.Time) bool {
 		}
 	}
 	return n >= tier.MinCopies(nil, t, len(v.Nodes))
+}
+
+// MetadataRoom returns how many more bytes metadata may take: on a majority of the log's members, and on enough workers
+// for the archive. So one full disk of three rejects no write, unless another node is offline.
+func (v *View) MetadataRoom(logMembers []uint64, now time.Time) int64 {
+	var log, archive []int64
+	unlimited := &messages.MetadataRoom{LogBytes: math.MaxInt64, ArchiveBytes: math.MaxInt64}
+	for i, node := range v.Nodes {
+		room, s := unlimited, v.Space[node]
+		if s.Present(now) {
+			room = cmp.Or(s.Report.MetadataRoom, unlimited)
+		} else if s != nil || v.Rows[i].State != messages.WorkerState_HEALTHY { // else its first report is due
+			continue
+		}
+		archive = append(archive, room.ArchiveBytes)
+		if slices.Contains(logMembers, v.Rows[i].RaftId) {
+			log = append(log, room.LogBytes)
+		}
+	}
+	copies := tier.MinCopies(v.Cluster.GetTiers(), model.TierCritical, len(v.Nodes))
+	return min(nthLargest(log, len(logMembers)/2+1), nthLargest(archive, max(copies, 1)))
+}
+
+// nthLargest counts from 1. It returns the smallest if there are fewer rooms, and no limit if there is none.
+func nthLargest(rooms []int64, n int) int64 {
+	if len(rooms) == 0 {
+		return math.MaxInt64
+	}
+	slices.Sort(rooms)
+	return rooms[max(len(rooms)-n, 0)]
 }

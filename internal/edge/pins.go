@@ -28,6 +28,7 @@ func (c *Client) Pin(
 	p := &pin{client: c, id: c.pins.Add(1), kind: kind, tenant: tenant, path: path, lease: pinLease, at: c.cfg.Now()}
 	for _, e := range extents {
 		p.volumes = append(p.volumes, e.Volume)
+		p.bytes += e.BodyBytes
 	}
 	slices.Sort(p.volumes)
 	p.volumes = slices.Clip(slices.Compact(p.volumes))
@@ -55,6 +56,7 @@ type pin struct {
 	kind         messages.PinKind
 	tenant, path string
 	volumes      []uint64
+	bytes        uint64
 
 	mu    sync.Mutex
 	lease time.Duration // 0: released
@@ -64,7 +66,7 @@ type pin struct {
 func (p *pin) message() *messages.ReaderPin {
 	return &messages.ReaderPin{
 		Id: p.id, Kind: p.kind, Tenant: p.tenant, Path: p.path, Volumes: p.volumes,
-		LeaseMs: uint64(p.lease.Milliseconds()),
+		LeaseMs: uint64(p.lease.Milliseconds()), Bytes: p.bytes,
 	}
 }
 

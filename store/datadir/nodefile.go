@@ -236,5 +236,10 @@ func (d *Dir) saveNode(n NodeFile) error {
 	if err != nil {
 		return model.Errorf(model.CodeInternal, op, "node.yaml cannot be encoded: %w", err)
 	}
-	return files.Unavailable(files.Replace(d.FS, nodeFile, data), op, "node.yaml cannot be written")
+	for { // a worker that cannot store a new epoch accepts no order to delete a volume
+		err = files.Unavailable(files.Replace(d.FS, nodeFile, data), op, "node.yaml cannot be written")
+		if model.CodeOf(err) != model.CodeClusterFull || !d.releaseBallast() {
+			return err
+		}
+	}
 }

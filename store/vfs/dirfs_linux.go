@@ -9,6 +9,8 @@ import (
 
 func fdatasync(fd int) error { return unix.Fdatasync(fd) }
 
+func fallocate(fd int, offset, bytes int64) error { return unix.Fallocate(fd, 0, offset, bytes) }
+
 // startWriteback starts to write a range to the disk. Without the WAIT flags the call consumes no error of the disk:
 // the next fdatasync still reports it (sync_file_range(2)). The last, partial page is left for the next write.
 func startWriteback(fd int, offset, bytes int64) {

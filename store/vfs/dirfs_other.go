@@ -7,6 +7,8 @@ import "golang.org/x/sys/unix"
 // fdatasync falls back to fsync.
 func fdatasync(fd int) error { return unix.Fsync(fd) }
 
+func fallocate(int, int64, int64) error { return unix.ENOTSUP }
+
 // startWriteback does nothing: only Linux has a call for it.
 func startWriteback(int, int64, int64) {}
 

@@ -72,3 +72,12 @@ func IsDiskFailure(err error) bool {
 	failures := []error{syscall.EIO, syscall.EROFS, syscall.ENXIO, syscall.ENODEV, syscall.ESTALE}
 	return slices.ContainsFunc(failures, func(failure error) bool { return errors.Is(err, failure) })
 }
+
+// Allocate makes a range at the end of a file take space on the disk. It writes zeros if there is no faster way.
+func Allocate(f File, offset, bytes int64) error {
+	if file, ok := f.(dirFile); ok && fallocate(int(file.Fd()), offset, bytes) == nil {
+		return nil
+	}
+	_, err := f.WriteAt(make([]byte, bytes), offset)
+	return err
+}

@@ -77,6 +77,8 @@ func (a *Archive) Receive(ctx *runtime.Context, msg any) {
 		a.onDue(ctx)
 	case *messages.JournalCovers:
 		a.onWanted(ctx, m)
+	case *messages.TrimMetadata:
+		a.onTrim(ctx, m)
 	case *messages.SnapshotAdvanced:
 		a.onSnapshotAdvanced(ctx)
 	case *messages.SnapshotTaken:
@@ -340,8 +342,13 @@ func (a *Archive) onDescribe(ctx *runtime.Context, m *messages.DescribeArchive) 
 	if !a.newest.IsZero() {
 		r.CheckpointUnixMs = a.newest.UnixMilli()
 	}
-	for _, item := range a.items {
-		r.StoredBytes += item.Bytes
-	}
+	r.StoredBytes = a.storedBytes()
 	ctx.Reply(r)
+}
+
+func (a *Archive) storedBytes() (sum uint64) {
+	for _, item := range a.items {
+		sum += item.Bytes
+	}
+	return sum
 }

@@ -41,6 +41,19 @@ func (a *Archive) resumeCheckpoint(ctx *runtime.Context) {
 	}
 }
 
+// An archive is oversized beyond oversizedCopies of the catalog plus oversizedBytes.
+const (
+	oversizedCopies = 6
+	oversizedBytes  = 64 << 10
+)
+
+// onTrim replaces an oversized archive. Deletes add little to the journal, so they cause no checkpoint by themselves.
+func (a *Archive) onTrim(ctx *runtime.Context, m *messages.TrimMetadata) {
+	if a.listed && a.check == nil && a.storedBytes() > oversizedCopies*m.CatalogBytes+oversizedBytes {
+		a.beginCheckpoint(ctx)
+	}
+}
+
 // beginCheckpoint requests a snapshot. It is the same verified file that the log uses.
 func (a *Archive) beginCheckpoint(ctx *runtime.Context) {
 	a.check = &checkpointing{task: task{what: "write a checkpoint", since: ctx.Now()}}

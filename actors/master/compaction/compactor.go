@@ -1,7 +1,6 @@
 package compaction
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -34,15 +33,16 @@ type Compactor struct {
 	job        *messages.JobRow // the compaction job, as the rows have it; nil: none
 	view       *inventory.View
 	rows       map[uint64]*messages.VolumeRow // of view
-	ids        []uint64                       // of retiring volumes that no pin holds, in order
+	busy       bool                           // a volume is being emptied or dropped
 	proposedAt map[uint64]time.Time           // RetireVolume and DropVolume in flight, by volume
 
-	pass             *pass
-	window           uint64          // windowBytes, as of the newest rows
-	rest             time.Time       // earliest start of the next pass
-	idlePasses       int             // consecutive passes that moved nothing
-	loggedUnreadable map[uint64]bool // versions of the unreadable files already logged
-	space            rules.Space     // as of the newest rows
+	passes           []*pass            // the next one to start a move comes first
+	moves            []*move            // of all passes, oldest first
+	advancing        bool               // advance is running
+	window           uint64             // bytes that all passes may have in flight
+	retiring         map[uint64]backoff // the volumes whose content can be moved
+	loggedUnreadable map[uint64]bool    // versions of the unreadable files already logged
+	space            rules.Space        // as of the newest rows
 	readers          readers
 	eviction         eviction
 }
@@ -101,7 +101,7 @@ func (c *Compactor) onCompactDue(ctx *runtime.Context) {
 	if slices.ContainsFunc(c.nodes, c.isShort) {
 		pause = compactShort
 	}
-	if len(c.ids) > 0 && !ctx.Now().Before(c.rest) {
+	if c.busy {
 		pause = compactBusy
 	}
 	ctx.After(pause, due{})
@@ -122,6 +122,10 @@ func (c *Compactor) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 	}
 	if page := m.Answers[0].GetFindExtents(); page != nil {
 		c.onPage(ctx, m.Header.GetRequest(), page)
+		return
+	}
+	if usage := m.Answers[0].GetQuotaStand(); usage != nil {
+		c.readers.onQuotas(m.Header.GetRequest(), usage)
 		return
 	}
 	s := m.Answers[0].GetStatus()
@@ -175,7 +179,9 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	space.ExpiredSnapshot = c.cluster.GetExpiredSnapshot()
 	space.Repairing = slices.ContainsFunc(s.Jobs, rules.RestoresCopies)
 	space.Maintenance, space.Awaited = make(map[string]bool), make(map[string]bool)
+	space.Offline = make(map[string]bool)
 	for i, node := range c.nodes {
+		space.Offline[node] = !space.Workers[node].GetReached()
 		space.Awaited[node] = c.workers[i].State < messages.WorkerState_DECOMMISSIONED
 		if c.cluster.InMaintenance(node, c.workers[i]) {
 			space.Maintenance[node] = true
@@ -189,35 +195,33 @@ func (c *Compactor) follow(s *messages.ClusterStatusReply) bool {
 	return c.view.Apply(s)
 }
 
-// planVolumes retires the volumes that are worth compacting, and starts a pass over the retiring ones.
+// planVolumes retires the volumes that are worth compacting, and starts passes over the retiring ones.
 func (c *Compactor) planVolumes(ctx *runtime.Context, rows []*messages.VolumeRow) {
-	c.ids = c.ids[:0]
-	var due []uint64
+	var due []*messages.VolumeRow
+	retiring := make(map[uint64]backoff)
 	for _, row := range rows {
-		if row.State == messages.VolumeState_RETIRING {
-			c.ids = append(c.ids, row.Id)
-			if row.LiveBytes > 0 && (len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole)) {
-				due = append(due, row.Id)
+		if row.State == messages.VolumeState_RETIRING && row.LiveBytes > 0 &&
+			(len(row.Lost) == 0 || slices.ContainsFunc(row.Members, whole)) {
+			retiring[row.Id] = c.retiring[row.Id]
+			if !ctx.Now().Before(retiring[row.Id].until) {
+				due = append(due, row)
 			}
 		}
 	}
+	c.retiring, c.busy = retiring, len(due) > 0 || slices.ContainsFunc(rows, rules.Emptied)
 	if c.job.GetState() == messages.JobState_PAUSED {
-		c.stopPass(ctx)
+		c.stopPasses(ctx)
 		return
 	}
 	if !c.cluster.GetBrake().GetEngaged() {
 		for _, choice := range rules.Plan(rows, c.cluster.GetSettings(), c.space.Pressure) {
-			if !c.pass.writesTo(choice.Volume) {
+			if !c.writesTo(choice.Volume) {
 				c.retire(ctx, choice)
 			}
 		}
 	}
 	// actors/master/repair creates a job for the retiring volumes. Moves count against its bandwidth.
-	if len(due) > 0 && c.pass == nil && c.job != nil && !ctx.Now().Before(c.rest) {
-		// The volume with the least to move frees its space first.
-		slices.SortStableFunc(due, func(a, b uint64) int {
-			return cmp.Compare(c.rows[a].LiveBytes, c.rows[b].LiveBytes)
-		})
+	if len(due) > 0 && c.job != nil {
 		c.begin(ctx, due)
 	}
 }

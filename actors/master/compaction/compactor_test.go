@@ -80,7 +80,13 @@ func newDump(t *testing.T, extents int) *dump {
 	}
 	d.Spawn("m", messages.CoordinatorPath, d.commits)
 	d.Spawn("m", messages.RepairPath, d.repair)
-	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) { ctx.Reply(&messages.ScoreWorkersReply{}) })
+	d.Spawn("m", messages.PlacementPath, func(ctx *runtime.Context, _ any) {
+		views := map[string]*messages.WorkerView{}
+		for _, node := range d.Status.WorkerNodes {
+			views[node] = &messages.WorkerView{Reached: true}
+		}
+		ctx.Reply(&messages.ScoreWorkersReply{Workers: views})
+	})
 	d.Spawn("w-1", messages.WorkerPath, d.worker("w-1"))
 	d.Spawn("w-2", messages.WorkerPath, d.worker("w-2"))
 	d.Spawn("m", messages.WorkerPath, d.worker("m"))

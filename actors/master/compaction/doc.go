@@ -8,5 +8,5 @@
 //
 // Invariant: the new location of an extent is committed only once every member of its volume has fsynced it.
 //
-// Read first: compactor.go, then pass.go (one walk over the catalog) and move.go (one extent).
+// Read first: compactor.go, then pass.go (the volumes of one worker) and move.go (one extent).
 package compaction

@@ -14,7 +14,7 @@ var (
 	compactProof = runtime.NewKnob("compaction.compactProof", 300*time.Millisecond, 10*time.Millisecond)
 	// passRows limits the records in one page.
 	passRows = runtime.NewKnob[uint32]("compaction.passRows", 256, 1)
-	// passMoves limits the extents in flight.
+	// passMoves limits the extents that one pass has in flight.
 	passMoves = runtime.NewKnob("compaction.passMoves", 64, 1)
 	// passWaiting is how many moves may wait for bandwidth, each for at most waitLimit. Then the next pass asks
 	// again.

@@ -24,6 +24,7 @@ const (
 // move is one extent on its way to another volume. Its content never reaches this actor.
 type move struct {
 	id       uint64 // of the request, the item and the grant of every step
+	pass     *pass
 	named    *messages.NamedExtent
 	step     moveStep
 	began    time.Time           // when its bandwidth was granted, or it last made progress
@@ -38,21 +39,26 @@ type move struct {
 	proposal uint64
 }
 
-func (c *Compactor) start(ctx *runtime.Context, n *messages.NamedExtent) {
+func (c *Compactor) start(ctx *runtime.Context, p *pass, n *messages.NamedExtent) {
 	row := c.rows[n.Extent.Volume]
-	if row == nil || c.pass.failed[n.Extent.Volume] >= passFailures {
+	if _, movable := c.retiring[n.Extent.Volume]; !movable || row == nil || p.failed[row.Id] >= passFailures {
 		return // the next pass finds it again
 	}
 	c.next++
-	m := &move{id: c.next, named: n, row: row, began: ctx.Now(), behind: make(map[string]uint64)}
-	c.pass.moves = append(c.pass.moves, m)
-	c.pass.bytes += n.Extent.BodyBytes
+	m := &move{id: c.next, pass: p, named: n, row: row, began: ctx.Now(), behind: make(map[string]uint64)}
+	c.moves = append(c.moves, m)
+	if !p.moved[row.Id] {
+		p.moved[row.Id] = false
+	}
+	p.moves++
+	p.bytes += n.Extent.BodyBytes
 	c.to(ctx, m, moveWaiting)
 	c.requestBandwidth(ctx, m)
 }
 
-// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader, then on healthy workers,
-// then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy is usually intact.
+// sourcesOf returns the copies that a move has not tried: verified ones first (on the reader, on the source of its
+// pass, on healthy workers, then the rest), and damaged ones last. Reads verify checksums, and most of a damaged copy
+// is usually intact.
 func (c *Compactor) sourcesOf(of *move, reader string) []string {
 	var here, healthy, others, damaged []string
 	for _, m := range of.row.Members {
@@ -64,6 +70,10 @@ func (c *Compactor) sourcesOf(of *move, reader string) []string {
 		case !whole(m):
 		case m.Node == reader:
 			here = append(here, m.Node)
+		case c.space.Offline[m.Node]:
+			others = append(others, m.Node)
+		case m.Node == of.pass.Source:
+			healthy = slices.Insert(healthy, 0, m.Node)
 		case known && c.workers[i].State == messages.WorkerState_HEALTHY:
 			healthy = append(healthy, m.Node)
 		default:
@@ -79,23 +89,18 @@ func (c *Compactor) to(ctx *runtime.Context, m *move, step moveStep) {
 
 // moveOf returns the move with this id if it is at this step, and nil otherwise.
 func (c *Compactor) moveOf(id uint64, step moveStep) *move {
-	if c.pass == nil {
-		return nil
-	}
-	i := slices.IndexFunc(c.pass.moves, func(m *move) bool { return m.id == id && m.step == step })
+	i := slices.IndexFunc(c.moves, func(m *move) bool { return m.id == id && m.step == step })
 	if i < 0 {
 		return nil
 	}
-	return c.pass.moves[i]
+	return c.moves[i]
 }
 
 // tryNext asks for a target volume if a source is left, or gives the extent up for this pass. Each attempt gets its own
 // grant, because the previous target may have been sealed while a source was silent.
 func (c *Compactor) tryNext(ctx *runtime.Context, m *move) {
 	if len(c.sourcesOf(m, "")) == 0 {
-		if c.pass != nil {
-			c.pass.failed[m.named.Extent.Volume]++
-		}
+		m.pass.failed[m.row.Id]++
 		c.reportUnreadable(ctx, m)
 		c.end(ctx, m)
 		return
@@ -197,8 +202,8 @@ func (c *Compactor) proceed(ctx *runtime.Context, m *move) {
 		MoveRecord: &messages.MoveRecord{From: m.named.Extent, To: m.extent},
 	}}
 	m.proposal = c.Propose(ctx, cmd, func(ctx *runtime.Context, o *messages.CommitOutcome) {
-		if c.pass != nil && !o.Dropped {
-			c.pass.moved++ // a refusal counts too: the file has changed meanwhile
+		if !o.Dropped {
+			m.pass.moved[m.row.Id] = true // a refusal counts too: the file has changed meanwhile
 		}
 		if o.Result.GetId() != 0 { // further references are left
 			c.proceed(ctx, m)

@@ -8,6 +8,7 @@ import (
 	"tiercel/actors/runtime"
 	rules "tiercel/cluster/compaction"
 	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
 
@@ -19,7 +20,9 @@ const (
 	// pinsTimeout is how long a node may be silent before volumes are dropped without its answer.
 	pinsTimeout = 15 * time.Second
 	// maxAsked limits the volumes of one request, which must fit into a message.
-	maxAsked = 1 << 16
+	maxAsked = 1 << 15
+	// maxAllowances does the same for its tenants.
+	maxAllowances = 4096
 )
 
 // readers is what the compactor knows of the pins of readers.
@@ -29,27 +32,33 @@ type readers struct {
 	awaited int               // nodes that have not answered that request or a later one, and are not silent
 	askedAt time.Time
 	nodes   map[string]*pinsOf
+
+	lookup     uint64           // number of the newest lookup of quotas
+	tenants    []string         // that it is about
+	allowances map[string]int64 // of those that have a quota
 }
 
 // pinsOf is what one node has answered.
 type pinsOf struct {
 	request uint64 // newest that it has answered
 	pins    []*messages.ReaderPin
+	tenants []string
 	waiting time.Time // when the oldest request that it has not answered was sent; zero: there is none
 }
 
 // askReaders asks all nodes which of the emptied volumes they have pinned.
 func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow) {
 	r, now := &c.readers, ctx.Now()
+	c.lookupAllowances(ctx)
 	c.next++
-	req := &messages.ListPins{Header: &messages.Header{Request: c.next}}
+	req := &messages.ListPins{Header: &messages.Header{Request: c.next}, AllowanceBytes: r.allowances}
 	first := make(map[uint64]uint64)
 	for _, row := range rows {
 		// The volumes that backups hold are named, too, so that the status shows all that holds them.
 		if row.State == messages.VolumeState_OPEN || row.LiveBytes > 0 || len(req.Volumes) == maxAsked {
 			continue
 		}
-		req.Volumes = append(req.Volumes, row.Id)
+		req.Volumes, req.VolumeBytes = append(req.Volumes, row.Id), append(req.VolumeBytes, row.SealedEnd)
 		if rules.Emptied(row) && !rules.Pinned(c.cluster.GetPins(), row) {
 			if first[row.Id] = r.first[row.Id]; first[row.Id] == 0 {
 				first[row.Id], r.news = c.next, c.next
@@ -73,7 +82,7 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 			n = &pinsOf{}
 			r.nodes[node] = n
 		case len(req.Volumes) == 0 || n.silent(now) && c.workers[i].State >= messages.WorkerState_UNREACHABLE:
-			n.pins = nil
+			n.pins, n.tenants = nil, nil
 		}
 		if r.awaits(n, now) {
 			r.awaited++
@@ -83,6 +92,45 @@ func (c *Compactor) askReaders(ctx *runtime.Context, rows []*messages.VolumeRow)
 				n.waiting = now
 			}
 			ctx.Request(ctx.Runtime().Peer(model.NodeID(node), messages.GatewayPath), req)
+		}
+	}
+}
+
+// lookupAllowances asks the catalog for the quotas of the tenants whose downloads hold volumes.
+func (c *Compactor) lookupAllowances(ctx *runtime.Context) {
+	r := &c.readers
+	var tenants []string
+	for _, node := range c.nodes {
+		if n := r.nodes[node]; n != nil {
+			tenants = append(tenants, n.tenants...)
+		}
+	}
+	if len(tenants) == 0 {
+		r.allowances = nil
+		return
+	}
+	slices.Sort(tenants)
+	tenants = slices.Compact(tenants)
+	c.next++
+	r.lookup, r.tenants = c.next, tenants[:min(len(tenants), maxAllowances)]
+	usage := &messages.QuotaStand{}
+	for _, tenant := range r.tenants {
+		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{Tenant: tenant, Tier: uint32(model.TierCritical)})
+	}
+	ctx.Request(ctx.Runtime().Local(messages.CatalogPath), &messages.Lookup{
+		Header: &messages.Header{Request: r.lookup},
+		Items:  []*messages.LookupItem{{Kind: &messages.LookupItem_QuotaStand{QuotaStand: usage}}},
+	})
+}
+
+func (r *readers) onQuotas(request uint64, m *messages.QuotaStandReply) {
+	if request != r.lookup || len(m.Writes) != len(r.tenants) {
+		return
+	}
+	r.allowances = make(map[string]int64) // the old map is part of a message
+	for i, w := range m.Writes {
+		if w.Limited {
+			r.allowances[r.tenants[i]] = quota.Account{LimitBytes: w.LimitBytes, UsedBytes: w.UsedBytes}.Allowance()
 		}
 	}
 }
@@ -102,7 +150,7 @@ func (c *Compactor) onPins(ctx *runtime.Context, m *messages.ListPinsReply) {
 		return
 	}
 	awaited, hadPins := r.awaits(n, ctx.Now()) && request >= r.news, len(n.pins) > 0
-	*n = pinsOf{request: request, pins: m.Pins}
+	*n = pinsOf{request: request, pins: m.Pins, tenants: m.Tenants}
 	if awaited {
 		r.awaited--
 	}

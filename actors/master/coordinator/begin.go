@@ -209,6 +209,7 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 			quota.Request{
 				Key: quota.Key{Session: a.session, Write: a.item.Write}, Tenant: a.item.Tenant, MoreBytes: w.MoreBytes,
 				Upload: a.item.Upload,
+				Bytes:  quota.Charge(c.Cluster, a.item.Tier, max(a.item.WriteBytes, a.item.Bytes)),
 			},
 			ctx.Now())
 		if err != nil {

@@ -67,6 +67,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		own = messages.CopyCommand(own)
 		own.Origin, own.Proposal = string(ctx.Runtime().Node()), c.next
 		own.RunningMs = running
+		c.metadata.restrict(own)
 		own.ProposedUnixMs = date // one clock dates all versions, whichever node took the write
 		if bytes += messages.SizeAtMost(own); bytes > maxProposeBytes.Get(ctx) && len(out.Commands) > 0 {
 			ctx.Request(ctx.Runtime().Local(messages.LogPath), out)
@@ -193,7 +194,7 @@ func (c *Coordinator) admit(ctx *runtime.Context, cmd *messages.Command) (*messa
 			Result: &messages.CommandResult{Code: string(model.CodeInvalidArgument), Message: why},
 		}
 	}
-	if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) {
+	if c.tooSoon(cmd) || c.notJournaled(ctx, cmd) || c.beforeStart(cmd) || !c.metadata.spend(cmd) {
 		return nil, &messages.CommitOutcome{Dropped: true}
 	}
 	return c.fit(cmd)

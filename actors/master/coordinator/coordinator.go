@@ -68,6 +68,7 @@ type Coordinator struct {
 	held      []*messages.CommitOutcome // outcomes that wait for the standby
 	newest    uint64                    // highest log index known to be applied on this node
 	quotas    quotas
+	metadata  metadata
 	shipped   journaled
 	expiry    expiry
 	space     *messages.SpaceReport    // the compactor's newest
@@ -184,6 +185,9 @@ func (c *Coordinator) onCapacity(ctx *runtime.Context, m *messages.CapacityRepor
 				open[i].Outstanding = 0
 			}
 		}
+	}
+	if old == nil && !c.ready {
+		c.measureMetadata(ctx.Now())
 	}
 	if old == nil && (!c.ready || len(c.short) > 0) || old != nil && old.Report.AcceptsWrites != m.AcceptsWrites {
 		c.volumes.Reconcile(ctx)

@@ -31,6 +31,10 @@ func (c *Coordinator) grant(
 		g.Error = messages.FromError(model.Errorf(model.CodeInsufficientReplicas, "begin",
 			"the standby is out of contact, and tier 1 is not acknowledged without it; "+
 				"start it, or remove it from the cluster"))
+	case ok && c.metadata.full && !item.Reserved:
+		g.Error = messages.FromError(c.noRoom(c.withPins(
+			"the disks of the voters or of tier 1 have no room for more metadata; delete files or add space"),
+			c.freeing(item, now)))
 	case ok && tier == model.TierCritical && c.awaitCopies(now, open[i].Volume):
 		g.Error = messages.FromError(model.Errorf(model.CodeUnavailable, "begin",
 			"a volume with more copies is being opened"))

@@ -16,6 +16,7 @@ func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 		}
 	}
 	c.maintainQuotas(ctx)
+	c.measureMetadata(ctx.Now())
 	c.raiseVersion(ctx)
 	c.volumes.Reconcile(ctx)
 }

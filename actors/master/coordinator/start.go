@@ -28,6 +28,7 @@ func (c *Coordinator) onLookup(ctx *runtime.Context, m *messages.LookupReply) {
 func (c *Coordinator) OnCatalog(ctx *runtime.Context, status *messages.ClusterStatusReply) (busy bool) {
 	c.Cluster, c.Nodes, c.Rows = status.Cluster, status.WorkerNodes, status.Workers
 	c.newest = max(c.newest, status.Applied)
+	c.metadata.setLogMembers(status.ConfState)
 	c.enroll()
 	c.logStateHash(ctx, status)
 	if c.logStart(ctx) {

@@ -14,6 +14,7 @@ type State struct {
 	LastEvent    *messages.EventRow   // or nil
 	Clock        *messages.ExpiryRow
 	ClockChanged bool // the row in the index is behind
+	NoRoom       bool // as in the command that is being applied
 }
 
 // New returns the state of an index, before any row is loaded.

@@ -6,15 +6,18 @@ import (
 	"tiercel/messages"
 )
 
-// CheckQuota refuses to raise a tenant's usage above one of its limits.
+// CheckQuota refuses to raise a tenant's usage above one of its limits, or while the disks have no room for
+// metadata.
 func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResult {
 	switch t := c.TenantByName[name]; {
+	case c.NoRoom && (more.Files > 0 || more.Files == 0 && more.Bytes > 0):
+		return refusal.New("no_room")
 	case t == nil:
 	case !quota.Fits(t.Row, more.Bytes):
 		return refusal.New("quota", "tenant", name, "limit_bytes", refusal.Signed(t.Row.LimitBytes),
 			"used_bytes", refusal.Signed(t.Row.UsedBytes), "asked_bytes", refusal.Signed(more.Bytes))
 	case !quota.FitsFiles(t.Row, more.Files):
-		return refusal.New("file_limit", "tenant", name, "limit_files", refusal.Signed(t.Row.FileLimit.Files),
+		return refusal.New("file_limit", "tenant", name, "limit_files", refusal.Signed(quota.MaxFiles(t.Row)),
 			"files", refusal.Signed(t.Row.Files))
 	}
 	return nil

@@ -156,6 +156,7 @@ var refusals = map[Reason]refusal{
 	"file_limit": {model.CodeQuotaExceeded,
 		"tenant {tenant} has {files} of {limit_files} files, counting old versions, delete markers and parts of " +
 			"uploads; delete some, or have the limit raised"},
+	"no_room": {model.CodeClusterFull, "the disks have no room for more metadata; delete files or add space"},
 	"quotas_full": {model.CodeConflict,
 		"{tenants} tenants have a limit, which is as many as may have one; take one away first"},
 	"volume_unknown": {model.CodeVolumeSealed, "volume {volume} is not in the catalog; write elsewhere"},

@@ -12,6 +12,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/internal/edge/fetch"
+	"tiercel/store/datadir"
 	"tiercel/store/kv/lsm"
 )
 
@@ -71,7 +72,7 @@ func (s *serving) readLimits() fetch.Config {
 
 func (s *serving) newIndexes() *lsm.Dir {
 	return lsm.NewDir(lsm.Options{
-		Path: filepath.Join(s.cfg.DataDir, "index"), CacheBytes: cmp.Or(s.cfg.IndexCache, s.memory.index),
+		Path: filepath.Join(s.cfg.DataDir, datadir.IndexDir), CacheBytes: cmp.Or(s.cfg.IndexCache, s.memory.index),
 		OpenFiles: min(openFiles()/8, 16_384), Tables: catalog.LargeTables, Log: s.log,
 	})
 }

@@ -1,0 +1,81 @@
+package compaction
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"tiercel/cluster/placement"
+	"tiercel/messages"
+)
+
+// MaxPasses limits the passes that run concurrently.
+const MaxPasses = 16
+
+// Pass is a list of retiring volumes that are read from one worker, one after the other.
+type Pass struct {
+	Source  string
+	Volumes []uint64
+}
+
+// sources returns the online workers from which the records of a volume can be read.
+func (s *Space) sources(row *messages.VolumeRow) (nodes []string) {
+	for _, m := range row.Members {
+		if !s.Offline[m.Node] && (m.Verified && !m.Damaged || m.Damaged && Damaged(row)) {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return nodes
+}
+
+// stranded reports whether a volume has content that cannot be moved now.
+func (s *Space) stranded(row *messages.VolumeRow) bool {
+	return row.State != messages.VolumeState_OPEN && row.LiveBytes > 0 && len(s.sources(row)) == 0
+}
+
+// TargetRoom returns the least room for moved records on any disk that is short of space and has an open volume.
+func (s *Space) TargetRoom() uint64 {
+	room := uint64(math.MaxUint64)
+	for _, row := range s.Rows {
+		for _, m := range row.Members {
+			if row.State == messages.VolumeState_OPEN && !s.Offline[m.Node] && s.Short(m.Node) {
+				room = min(room, placement.CompactionRoom(s.Workers[m.Node].GetReport()))
+			}
+		}
+	}
+	return room
+}
+
+// Passes spreads the due volumes that no running pass has over the workers without a pass. The volume with the least to
+// move comes first, because it frees its space first.
+//
+// A volume frees nothing until it is empty. So there is only one pass if the targets may not hold all due content.
+func (s *Space) Passes(due []*messages.VolumeRow, running []Pass) (passes []Pass) {
+	var live uint64
+	for _, row := range due {
+		live += uint64(row.LiveBytes)
+	}
+	most, tight := MaxPasses-len(running), live > s.TargetRoom()/2
+	if tight {
+		most = 1 - len(running)
+	}
+	leastLive := func(a, b *messages.VolumeRow) int { return cmp.Compare(a.LiveBytes, b.LiveBytes) }
+	for _, row := range slices.SortedStableFunc(slices.Values(due), leastLive) {
+		if slices.ContainsFunc(running, func(p Pass) bool { return slices.Contains(p.Volumes, row.Id) }) {
+			continue
+		}
+		sources := s.sources(row)
+		idle := slices.IndexFunc(sources, func(node string) bool {
+			reads := func(p Pass) bool { return p.Source == node }
+			return !slices.ContainsFunc(running, reads) && !slices.ContainsFunc(passes, reads)
+		})
+		shared := slices.IndexFunc(passes, func(p Pass) bool { return tight || slices.Contains(sources, p.Source) })
+		switch {
+		case idle >= 0 && len(passes) < most:
+			passes = append(passes, Pass{Source: sources[idle], Volumes: []uint64{row.Id}})
+		case shared >= 0:
+			passes[shared].Volumes = append(passes[shared].Volumes, row.Id)
+		}
+	}
+	return passes
+}
