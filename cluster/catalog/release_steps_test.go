@@ -167,6 +167,9 @@ func TestLargeReleases_CannotUseTheSameQuota(t *testing.T) {
 
 func TestPublish_ReadsSharedManifestsWithinTheBudget(t *testing.T) {
 	r := newRig(t)
+	r.mustDo(register("n-9", nil))
+	r.mustDo(r.putInto(r.mustDo(createVolume(model.TierRebuildable, "n-9")).Id, "/tmp/lost", 5))
+	r.mustDo(remove("n-9", true)) // manifests are read only while some volume is faulty
 	r.mustDo(r.put("/seed", slices.Repeat([]uint64{1}, 2000)...))
 	for range 2 {
 		r.load(200, func(i int) *messages.Command { return r.copyOf("/seed", fmt.Sprint("/s/", i)) })

@@ -37,7 +37,9 @@ func (c *State) checkFile(
 		return refusal.New(model.ReasonStagedTier, "path", path, "tier", refusal.Decimal(uint64(f.Row.Tier)),
 			"directory", m.Directory, "needs_tier", refusal.Decimal(uint64(want)))
 	}
-	if c.anyExtent(a, f, c.lost, pause) {
+	if !c.AnyVolumeFaulty() {
+		a.Chunk = 0
+	} else if c.anyExtent(a, f, c.ExtentUnreadable, pause) {
 		return refusal.New("file_unreadable", "path", path)
 	}
 	if a.Chunk > 0 {
@@ -88,21 +90,12 @@ func (c *State) anyExtent(
 	return true
 }
 
-func (c *State) availability(v *messages.VolumeRow) replication.Availability {
-	return replication.AvailabilityOf(v, func(node string) messages.WorkerState {
-		return c.WorkerByNode[node].GetState()
-	})
-}
-
-// lost reports whether an extent is lost, or its volume has no intact copy.
-func (c *State) lost(x *messages.Extent) bool {
-	v := c.VolumeByID[x.Volume].Row
-	return c.ExtentUnreadable(x) || len(v.Lost) == 0 && c.availability(v).Lost
-}
-
-// unavailable reports whether an extent is lost, or only on workers that are down.
+// unavailable reports whether an extent is unreadable, or only on workers that are down.
 func (c *State) unavailable(x *messages.Extent) bool {
-	return c.lost(x) || c.availability(c.VolumeByID[x.Volume].Row).Stranded
+	state := func(node string) messages.WorkerState { return c.WorkerByNode[node].GetState() }
+	v := c.VolumeByID[x.Volume].Row
+	copies := replication.AvailabilityOf(v, state)
+	return copies.Stranded || copies.Lost && len(v.Lost) == 0 || c.ExtentUnreadable(x)
 }
 
 func (c *State) endCheck(a *activation) *messages.CommandResult {
