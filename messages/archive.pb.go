@@ -777,6 +777,7 @@ type LostPart struct {
 	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file that was there, ascending
 	Away          []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`               // committed in that part; their content is not on this node
 	Unsure        []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`           // removed by entries that are not known to be committed
+	Buckets       []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`        // all as of committed, then those that later entries have changed
 	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
 	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
 	unknownFields protoimpl.UnknownFields
@@ -851,6 +852,13 @@ func (x *LostPart) GetAway() []*LostFile {
 func (x *LostPart) GetUnsure() []*LostFile {
 	if x != nil {
 		return x.Unsure
+	}
+	return nil
+}
+
+func (x *LostPart) GetBuckets() []*NamedBucket {
+	if x != nil {
+		return x.Buckets
 	}
 	return nil
 }
@@ -997,14 +1005,15 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xa9\x02\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xdc\x02\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +
 	"\acluster\x18\x03 \x01(\v2\x16.tiercel.v1.ClusterRowR\acluster\x12\x14\n" +
 	"\x05paths\x18\x04 \x03(\x06R\x05paths\x12(\n" +
 	"\x04away\x18\x05 \x03(\v2\x14.tiercel.v1.LostFileR\x04away\x12,\n" +
-	"\x06unsure\x18\x06 \x03(\v2\x14.tiercel.v1.LostFileR\x06unsure\x12\x18\n" +
+	"\x06unsure\x18\x06 \x03(\v2\x14.tiercel.v1.LostFileR\x06unsure\x121\n" +
+	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x12\x18\n" +
 	"\avolumes\x18\a \x03(\x04R\avolumes\x121\n" +
 	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"]\n" +
 	"\bLostFile\x12\x16\n" +
@@ -1044,8 +1053,9 @@ var file_messages_archive_proto_goTypes = []any{
 	(*Error)(nil),                // 15: tiercel.v1.Error
 	(*BackupPin)(nil),            // 16: tiercel.v1.BackupPin
 	(*ClusterRow)(nil),           // 17: tiercel.v1.ClusterRow
-	(*NamedTenant)(nil),          // 18: tiercel.v1.NamedTenant
-	(*FileRow)(nil),              // 19: tiercel.v1.FileRow
+	(*NamedBucket)(nil),          // 18: tiercel.v1.NamedBucket
+	(*NamedTenant)(nil),          // 19: tiercel.v1.NamedTenant
+	(*FileRow)(nil),              // 20: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
 	13, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
@@ -1067,13 +1077,14 @@ var file_messages_archive_proto_depIdxs = []int32{
 	17, // 16: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
 	12, // 17: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
 	12, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
-	18, // 19: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	19, // 20: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	18, // 19: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
+	19, // 20: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	20, // 21: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }

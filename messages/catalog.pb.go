@@ -83,6 +83,7 @@ const (
 	List_VERSIONS      List_Of = 1  // all versions and delete markers, those of a path newest first
 	List_MOMENT        List_Of = 2  // the versions that were current at at_unix_us
 	List_RULES         List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
+	List_BUCKETS       List_Of = 70 // no files, but the buckets whose names have the prefix
 	List_LIFECYCLE     List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
 	List_EFFECT        List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
 	List_DUE_MOVES     List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
@@ -99,6 +100,7 @@ var (
 		1:  "VERSIONS",
 		2:  "MOMENT",
 		3:  "RULES",
+		70: "BUCKETS",
 		4:  "LIFECYCLE",
 		5:  "EFFECT",
 		6:  "DUE_MOVES",
@@ -112,6 +114,7 @@ var (
 		"VERSIONS":      1,
 		"MOMENT":        2,
 		"RULES":         3,
+		"BUCKETS":       70,
 		"LIFECYCLE":     4,
 		"EFFECT":        5,
 		"DUE_MOVES":     6,
@@ -782,6 +785,7 @@ type ListReply struct {
 	// Of a MOMENT: to pass for further pages. Later writes never change what it shows. StampTime returns its time. It is
 	// the whole stamp with the sign bit set, because a clock can show a time twice.
 	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
+	Buckets       []*NamedBucket   `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`
 	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
 	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
@@ -875,6 +879,13 @@ func (x *ListReply) GetAtUnixUs() int64 {
 		return x.AtUnixUs
 	}
 	return 0
+}
+
+func (x *ListReply) GetBuckets() []*NamedBucket {
+	if x != nil {
+		return x.Buckets
+	}
+	return nil
 }
 
 func (x *ListReply) GetRules() []*VersioningRow {
@@ -4931,7 +4942,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xf2\x04\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xff\x04\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4948,13 +4959,14 @@ const file_messages_catalog_proto_rawDesc = "" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\x9a\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xa7\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
 	"\n" +
 	"\x06MOMENT\x10\x02\x12\t\n" +
-	"\x05RULES\x10\x03\x12\r\n" +
+	"\x05RULES\x10\x03\x12\v\n" +
+	"\aBUCKETS\x10F\x12\r\n" +
 	"\tLIFECYCLE\x10\x04\x12\n" +
 	"\n" +
 	"\x06EFFECT\x10\x05\x12\r\n" +
@@ -4962,7 +4974,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\bSTAGINGS\x10P\x12\f\n" +
 	"\bRELEASES\x10\a\x12\v\n" +
 	"\aRELEASE\x10\b\x12\x11\n" +
-	"\rRELEASE_FILES\x10\t\"\x98\x04\n" +
+	"\rRELEASE_FILES\x10\t\"\xcb\x04\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -4972,7 +4984,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tunchecked\x18\x06 \x01(\bR\tunchecked\x12!\n" +
 	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
 	"\n" +
-	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x12/\n" +
+	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x121\n" +
+	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x12/\n" +
 	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\x127\n" +
 	"\tlifecycle\x18\n" +
 	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
@@ -5384,29 +5397,30 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
 	(*Extent)(nil),               // 64: tiercel.v1.Extent
 	(*SetLifecycle)(nil),         // 65: tiercel.v1.SetLifecycle
-	(*VersioningRow)(nil),        // 66: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 67: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 68: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 69: tiercel.v1.DueMove
-	(*Release)(nil),              // 70: tiercel.v1.Release
-	(*LinkRef)(nil),              // 71: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 72: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 73: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 74: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),           // 75: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 76: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 77: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 78: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 79: tiercel.v1.Warning
-	(*EventPage)(nil),            // 80: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 81: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 82: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 83: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 84: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 85: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 86: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 87: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 88: tiercel.v1.ReaderPin
+	(*NamedBucket)(nil),          // 66: tiercel.v1.NamedBucket
+	(*VersioningRow)(nil),        // 67: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),        // 68: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),      // 69: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),              // 70: tiercel.v1.DueMove
+	(*Release)(nil),              // 71: tiercel.v1.Release
+	(*LinkRef)(nil),              // 72: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 73: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 74: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 75: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),           // 76: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 77: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 78: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 79: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 80: tiercel.v1.Warning
+	(*EventPage)(nil),            // 81: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 82: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 83: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 84: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 85: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 86: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 87: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 88: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 89: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5427,117 +5441,118 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
 	61,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
 	9,   // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	66,  // 18: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	67,  // 19: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	68,  // 20: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	69,  // 21: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	70,  // 22: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	62,  // 23: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60,  // 24: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	71,  // 25: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	72,  // 26: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 27: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 28: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	73,  // 29: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 30: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 31: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 32: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	13,  // 33: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	74,  // 34: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	14,  // 35: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	14,  // 36: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	59,  // 37: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	60,  // 38: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 39: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	75,  // 40: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	76,  // 41: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 42: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	77,  // 43: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	78,  // 44: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	79,  // 45: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	80,  // 46: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	81,  // 47: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	18,  // 48: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	16,  // 49: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	15,  // 50: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	82,  // 51: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	83,  // 52: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	84,  // 53: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	85,  // 54: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 55: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	21,  // 56: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	60,  // 57: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 58: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	23,  // 59: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	24,  // 60: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 61: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 62: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 63: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	27,  // 64: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	76,  // 65: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 66: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 67: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 68: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	19,  // 69: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	31,  // 70: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	86,  // 71: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	87,  // 72: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	86,  // 73: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 74: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 75: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 76: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 77: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 78: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 79: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 80: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	48,  // 81: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	75,  // 82: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 83: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 84: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 85: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	12,  // 86: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	51,  // 87: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	54,  // 88: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	20,  // 89: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	25,  // 90: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	28,  // 91: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	56,  // 92: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	10,  // 93: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	60,  // 94: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	50,  // 95: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 96: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 97: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 98: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	17,  // 99: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	52,  // 100: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	55,  // 101: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	22,  // 102: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	26,  // 103: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	29,  // 104: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	57,  // 105: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	11,  // 106: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	60,  // 107: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 108: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 109: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	53,  // 110: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	64,  // 111: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 112: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	88,  // 113: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 114: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 115: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 116: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 117: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 118: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 119: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 120: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	58,  // 121: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 122: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 123: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	124, // [124:124] is the sub-list for method output_type
-	124, // [124:124] is the sub-list for method input_type
-	124, // [124:124] is the sub-list for extension type_name
-	124, // [124:124] is the sub-list for extension extendee
-	0,   // [0:124] is the sub-list for field type_name
+	66,  // 18: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
+	67,  // 19: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	68,  // 20: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	69,  // 21: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	70,  // 22: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	71,  // 23: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	62,  // 24: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60,  // 25: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	72,  // 26: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	73,  // 27: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 28: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 29: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	74,  // 30: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 31: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 32: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 33: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	13,  // 34: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	75,  // 35: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	14,  // 36: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	14,  // 37: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	59,  // 38: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	60,  // 39: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 40: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	76,  // 41: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	77,  // 42: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 43: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	78,  // 44: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	79,  // 45: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	80,  // 46: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	81,  // 47: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	82,  // 48: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	18,  // 49: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	16,  // 50: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	15,  // 51: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	83,  // 52: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	84,  // 53: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	85,  // 54: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	86,  // 55: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 56: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	21,  // 57: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	60,  // 58: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 59: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	23,  // 60: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	24,  // 61: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 62: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 63: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 64: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	27,  // 65: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	77,  // 66: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 67: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 68: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 69: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	19,  // 70: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	31,  // 71: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	87,  // 72: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	88,  // 73: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	87,  // 74: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 75: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 76: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 77: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 78: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 79: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 80: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 81: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	48,  // 82: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	76,  // 83: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 84: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 85: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 86: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	12,  // 87: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	51,  // 88: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	54,  // 89: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	20,  // 90: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	25,  // 91: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	28,  // 92: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	56,  // 93: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	10,  // 94: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	60,  // 95: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	50,  // 96: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 97: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 98: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 99: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	17,  // 100: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	52,  // 101: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	55,  // 102: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	22,  // 103: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	26,  // 104: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	29,  // 105: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	57,  // 106: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	11,  // 107: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	60,  // 108: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 109: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 110: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	53,  // 111: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	64,  // 112: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 113: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	89,  // 114: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 115: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 116: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 117: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 118: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 119: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 120: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 121: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	58,  // 122: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 123: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 124: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	125, // [125:125] is the sub-list for method output_type
+	125, // [125:125] is the sub-list for method input_type
+	125, // [125:125] is the sub-list for extension type_name
+	125, // [125:125] is the sub-list for extension extendee
+	0,   // [0:125] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }

@@ -82,7 +82,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14, 0}
 }
 
 type Command struct {
@@ -143,6 +143,7 @@ type Command struct {
 	//	*Command_KeepMaster
 	//	*Command_RaiseVersion
 	//	*Command_ComposeFile
+	//	*Command_ChangeBucket
 	//	*Command_SetVersioning
 	//	*Command_ChangeVersion
 	//	*Command_Expire
@@ -636,6 +637,15 @@ func (x *Command) GetComposeFile() *ComposeFile {
 	return nil
 }
 
+func (x *Command) GetChangeBucket() *ChangeBucket {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeBucket); ok {
+			return x.ChangeBucket
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetVersioning() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetVersioning); ok {
@@ -912,6 +922,10 @@ type Command_ComposeFile struct {
 	ComposeFile *ComposeFile `protobuf:"bytes,70,opt,name=compose_file,json=composeFile,proto3,oneof"`
 }
 
+type Command_ChangeBucket struct {
+	ChangeBucket *ChangeBucket `protobuf:"bytes,170,opt,name=change_bucket,json=changeBucket,proto3,oneof"`
+}
+
 type Command_SetVersioning struct {
 	SetVersioning *SetVersioning `protobuf:"bytes,71,opt,name=set_versioning,json=setVersioning,proto3,oneof"`
 }
@@ -1041,6 +1055,8 @@ func (*Command_KeepMaster) isCommand_Kind() {}
 func (*Command_RaiseVersion) isCommand_Kind() {}
 
 func (*Command_ComposeFile) isCommand_Kind() {}
+
+func (*Command_ChangeBucket) isCommand_Kind() {}
 
 func (*Command_SetVersioning) isCommand_Kind() {}
 
@@ -1926,6 +1942,74 @@ func (x *ComposePart) GetVersion() uint64 {
 	return 0
 }
 
+type ChangeBucket struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Row           *BucketRow             `protobuf:"bytes,3,opt,name=row,proto3" json:"row,omitempty"`                                     // empty: the bucket is deleted
+	IfVersion     *uint64                `protobuf:"varint,4,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"` // 0: the bucket must not exist
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeBucket) Reset() {
+	*x = ChangeBucket{}
+	mi := &file_messages_commands_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeBucket) ProtoMessage() {}
+
+func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeBucket.ProtoReflect.Descriptor instead.
+func (*ChangeBucket) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ChangeBucket) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ChangeBucket) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ChangeBucket) GetRow() *BucketRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *ChangeBucket) GetIfVersion() uint64 {
+	if x != nil && x.IfVersion != nil {
+		return *x.IfVersion
+	}
+	return 0
+}
+
 // Creates, changes or removes (VERSIONING_OFF) the versioning rule of a directory.
 type SetVersioning struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1941,7 +2025,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2037,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2050,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -2032,7 +2116,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2044,7 +2128,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2057,7 +2141,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -2146,7 +2230,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2158,7 +2242,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2171,7 +2255,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -2187,7 +2271,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2199,7 +2283,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2212,7 +2296,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Evict) GetNeeds() []*Evict_Need {
@@ -2243,7 +2327,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2339,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2352,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -2311,7 +2395,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2407,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2420,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -2365,7 +2449,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2461,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2474,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -2438,7 +2522,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2450,7 +2534,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2463,7 +2547,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -2525,7 +2609,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2621,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2634,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -2580,7 +2664,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2676,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2689,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -2642,7 +2726,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2654,7 +2738,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2667,7 +2751,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -2698,7 +2782,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2794,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2807,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -2776,7 +2860,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +2872,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +2885,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -2852,7 +2936,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2864,7 +2948,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2877,7 +2961,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -2917,7 +3001,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2929,7 +3013,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2942,7 +3026,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -2998,7 +3082,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3010,7 +3094,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3023,7 +3107,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3044,7 +3128,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3140,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3153,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3088,7 +3172,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3100,7 +3184,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3113,7 +3197,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3137,7 +3221,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3149,7 +3233,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3162,7 +3246,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -3205,7 +3289,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3217,7 +3301,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3230,7 +3314,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -3258,7 +3342,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3354,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3367,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -3319,7 +3403,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3415,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3428,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -3411,7 +3495,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3423,7 +3507,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3436,7 +3520,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -3486,7 +3570,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3498,7 +3582,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3511,7 +3595,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -3547,7 +3631,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3559,7 +3643,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3572,7 +3656,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -3600,7 +3684,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3696,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3709,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -3659,7 +3743,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3755,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3768,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -3755,7 +3839,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3767,7 +3851,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3780,7 +3864,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -3866,7 +3950,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3878,7 +3962,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3891,7 +3975,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -3928,7 +4012,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3940,7 +4024,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3953,7 +4037,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -3996,7 +4080,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4008,7 +4092,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4021,7 +4105,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4058,7 +4142,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4154,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4167,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4120,7 +4204,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4216,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4229,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4184,7 +4268,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4280,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4293,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4261,7 +4345,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4273,7 +4357,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4286,7 +4370,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4320,7 +4404,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4416,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4429,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4367,7 +4451,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4379,7 +4463,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4392,7 +4476,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4419,7 +4503,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4515,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4528,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4466,7 +4550,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4562,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4575,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4532,7 +4616,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4544,7 +4628,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4557,7 +4641,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4605,7 +4689,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4701,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4714,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4686,7 +4770,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +4782,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +4795,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4775,7 +4859,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4787,7 +4871,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4800,7 +4884,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -4834,7 +4918,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4846,7 +4930,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[56]
+	mi := &file_messages_commands_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4859,7 +4943,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -4886,7 +4970,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4898,7 +4982,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4911,7 +4995,7 @@ func (x *Evict_Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
 func (*Evict_Need) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
 }
 
 func (x *Evict_Need) GetNode() string {
@@ -4933,7 +5017,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xba\x1c\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xfc\x1c\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -4994,7 +5078,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\vkeep_master\x18D \x01(\v2\x16.tiercel.v1.KeepMasterH\x00R\n" +
 	"keepMaster\x12?\n" +
 	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionH\x00R\fraiseVersion\x12<\n" +
-	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileH\x00R\vcomposeFile\x12B\n" +
+	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileH\x00R\vcomposeFile\x12@\n" +
+	"\rchange_bucket\x18\xaa\x01 \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\fchangeBucket\x12B\n" +
 	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\rsetVersioning\x12B\n" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\rchangeVersion\x12,\n" +
 	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireH\x00R\x06expire\x129\n" +
@@ -5094,7 +5179,14 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xda\x01\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\x96\x01\n" +
+	"\fChangeBucket\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
+	"\x03row\x18\x03 \x01(\v2\x15.tiercel.v1.BucketRowR\x03row\x12\"\n" +
+	"\n" +
+	"if_version\x18\x04 \x01(\x04H\x00R\tifVersion\x88\x01\x01B\r\n" +
+	"\v_if_version\"\xda\x01\n" +
 	"\rSetVersioning\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x121\n" +
@@ -5383,7 +5475,7 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_messages_commands_proto_goTypes = []any{
 	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
 	(*Command)(nil),            // 1: tiercel.v1.Command
@@ -5398,73 +5490,75 @@ var file_messages_commands_proto_goTypes = []any{
 	(*MoveFile)(nil),           // 10: tiercel.v1.MoveFile
 	(*ComposeFile)(nil),        // 11: tiercel.v1.ComposeFile
 	(*ComposePart)(nil),        // 12: tiercel.v1.ComposePart
-	(*SetVersioning)(nil),      // 13: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),      // 14: tiercel.v1.ChangeVersion
-	(*Expire)(nil),             // 15: tiercel.v1.Expire
-	(*Evict)(nil),              // 16: tiercel.v1.Evict
-	(*StageExtents)(nil),       // 17: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),        // 18: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),       // 19: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),         // 20: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),         // 21: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),       // 22: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),     // 23: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),      // 24: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),  // 25: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),       // 26: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),       // 27: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),         // 28: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),       // 29: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),      // 30: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),    // 31: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),     // 32: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),          // 33: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),      // 34: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),        // 35: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),       // 36: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),         // 37: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),         // 38: tiercel.v1.DropVolume
-	(*CreateJob)(nil),          // 39: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),          // 40: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),     // 41: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),     // 42: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),        // 43: tiercel.v1.SetDraining
-	(*SetSettings)(nil),        // 44: tiercel.v1.SetSettings
-	(*SetTier)(nil),            // 45: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),     // 46: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),         // 47: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),    // 48: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),           // 49: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),        // 50: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),       // 51: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),     // 52: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 53: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 54: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),        // 55: tiercel.v1.MarkScanned
-	nil,                        // 56: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 57: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 58: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 59: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 60: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 61: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),      // 62: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),      // 63: tiercel.v1.MoveDirectory
-	(*TierRow)(nil),            // 64: tiercel.v1.TierRow
-	(*Settings)(nil),           // 65: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 66: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),         // 67: tiercel.v1.ObjectLock
-	(*Digests)(nil),            // 68: tiercel.v1.Digests
-	(*Extent)(nil),             // 69: tiercel.v1.Extent
-	(VersioningState)(0),       // 70: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 71: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 72: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 73: tiercel.v1.Election
-	(WorkerState)(0),           // 74: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 75: tiercel.v1.StormBrake
-	(JobKind)(0),               // 76: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 77: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 78: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 79: tiercel.v1.LicenseRow
+	(*ChangeBucket)(nil),       // 13: tiercel.v1.ChangeBucket
+	(*SetVersioning)(nil),      // 14: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),      // 15: tiercel.v1.ChangeVersion
+	(*Expire)(nil),             // 16: tiercel.v1.Expire
+	(*Evict)(nil),              // 17: tiercel.v1.Evict
+	(*StageExtents)(nil),       // 18: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),        // 19: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),       // 20: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),         // 21: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),         // 22: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),       // 23: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),     // 24: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),      // 25: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),  // 26: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),       // 27: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),       // 28: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),         // 29: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),       // 30: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),      // 31: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),    // 32: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),     // 33: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),          // 34: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),      // 35: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),        // 36: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),       // 37: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),         // 38: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),         // 39: tiercel.v1.DropVolume
+	(*CreateJob)(nil),          // 40: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),          // 41: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),     // 42: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),     // 43: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),        // 44: tiercel.v1.SetDraining
+	(*SetSettings)(nil),        // 45: tiercel.v1.SetSettings
+	(*SetTier)(nil),            // 46: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),     // 47: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),         // 48: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),    // 49: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),           // 50: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),        // 51: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),       // 52: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),     // 53: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),          // 54: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),        // 55: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),        // 56: tiercel.v1.MarkScanned
+	nil,                        // 57: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil), // 58: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),         // 59: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),         // 60: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),       // 61: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),             // 62: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),      // 63: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),      // 64: tiercel.v1.MoveDirectory
+	(*TierRow)(nil),            // 65: tiercel.v1.TierRow
+	(*Settings)(nil),           // 66: tiercel.v1.Settings
+	(*LinkStamp)(nil),          // 67: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),         // 68: tiercel.v1.ObjectLock
+	(*Digests)(nil),            // 69: tiercel.v1.Digests
+	(*Extent)(nil),             // 70: tiercel.v1.Extent
+	(*BucketRow)(nil),          // 71: tiercel.v1.BucketRow
+	(VersioningState)(0),       // 72: tiercel.v1.VersioningState
+	(*LockRule)(nil),           // 73: tiercel.v1.LockRule
+	(*WorkerRow)(nil),          // 74: tiercel.v1.WorkerRow
+	(*Election)(nil),           // 75: tiercel.v1.Election
+	(WorkerState)(0),           // 76: tiercel.v1.WorkerState
+	(*StormBrake)(nil),         // 77: tiercel.v1.StormBrake
+	(JobKind)(0),               // 78: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),      // 79: tiercel.v1.JobQuarantine
+	(JobState)(0),              // 80: tiercel.v1.JobState
+	(*LicenseRow)(nil),         // 81: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5473,97 +5567,99 @@ var file_messages_commands_proto_depIdxs = []int32{
 	8,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
 	9,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
 	10, // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	17, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	18, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	19, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	20, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	22, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	23, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	24, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	32, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	25, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	26, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	27, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	30, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	31, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	34, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	35, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	36, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	38, // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	39, // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	40, // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	41, // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	43, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	44, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	45, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	46, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	47, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	48, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	49, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	50, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	51, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	52, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	53, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	54, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	28, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	29, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	18, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	19, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	20, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	21, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	23, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	24, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	25, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	33, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	26, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	27, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	28, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	31, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	32, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	35, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	36, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	37, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	39, // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	40, // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	41, // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	42, // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	44, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	45, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	46, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	47, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	48, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	49, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	50, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	51, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	52, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	53, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	54, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	55, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	29, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	30, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
 	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	13, // 41: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	14, // 42: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	15, // 43: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	59, // 44: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	55, // 45: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	37, // 46: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	60, // 47: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	16, // 48: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	61, // 49: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	62, // 50: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	63, // 51: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	42, // 52: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	64, // 53: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	65, // 54: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	47, // 55: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	56, // 56: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 57: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	66, // 58: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	67, // 59: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	68, // 60: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	5,  // 61: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	69, // 62: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 63: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 64: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 65: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 66: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 67: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	70, // 68: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	71, // 69: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 70: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	57, // 71: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	67, // 72: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	58, // 73: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	69, // 74: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	21, // 75: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	72, // 76: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	73, // 77: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	74, // 78: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	74, // 79: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	75, // 80: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	33, // 81: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	33, // 82: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	69, // 83: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	69, // 84: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	76, // 85: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	77, // 86: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	78, // 87: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	65, // 88: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	64, // 89: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	79, // 90: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	33, // 91: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	92, // [92:92] is the sub-list for method output_type
-	92, // [92:92] is the sub-list for method input_type
-	92, // [92:92] is the sub-list for extension type_name
-	92, // [92:92] is the sub-list for extension extendee
-	0,  // [0:92] is the sub-list for field type_name
+	13, // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	14, // 42: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	15, // 43: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	16, // 44: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	60, // 45: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	56, // 46: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	38, // 47: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	61, // 48: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	17, // 49: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	62, // 50: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	63, // 51: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	64, // 52: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	43, // 53: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	65, // 54: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	66, // 55: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	48, // 56: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	57, // 57: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	4,  // 58: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	67, // 59: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	68, // 60: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	69, // 61: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	5,  // 62: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	70, // 63: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	7,  // 64: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	5,  // 65: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	4,  // 66: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	5,  // 67: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	12, // 68: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	71, // 69: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	72, // 70: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	73, // 71: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	0,  // 72: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	58, // 73: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	68, // 74: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	59, // 75: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	70, // 76: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	22, // 77: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	74, // 78: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	75, // 79: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	76, // 80: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	76, // 81: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	77, // 82: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	34, // 83: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	34, // 84: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	70, // 85: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	70, // 86: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	78, // 87: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	79, // 88: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	80, // 89: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	66, // 90: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	65, // 91: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	81, // 92: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	34, // 93: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	94, // [94:94] is the sub-list for method output_type
+	94, // [94:94] is the sub-list for method input_type
+	94, // [94:94] is the sub-list for extension type_name
+	94, // [94:94] is the sub-list for extension extendee
+	0,  // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5620,6 +5716,7 @@ func file_messages_commands_proto_init() {
 		(*Command_KeepMaster)(nil),
 		(*Command_RaiseVersion)(nil),
 		(*Command_ComposeFile)(nil),
+		(*Command_ChangeBucket)(nil),
 		(*Command_SetVersioning)(nil),
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
@@ -5634,13 +5731,14 @@ func file_messages_commands_proto_init() {
 		(*Command_SetMaintenance)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   58,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,6 +32,20 @@ func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
 	return f
 }
 
+// SettingsBytes returns the size of a bucket's settings.
+func (x *BucketRow) SettingsBytes() int {
+	return len(x.GetPolicy()) + len(x.GetCors()) + len(x.GetLocation()) + len(x.GetOwnership()) +
+		len(x.GetPublicAccessBlock()) + len(x.GetTags())
+}
+
+// Bucket returns the first bucket of a page if it has this name, or nil.
+func (x *ListReply) Bucket(name string) *BucketRow {
+	if all := x.GetBuckets(); len(all) > 0 && all[0].Name == name {
+		return all[0].Row
+	}
+	return nil
+}
+
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {

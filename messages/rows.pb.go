@@ -352,7 +352,185 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36, 0}
+}
+
+// bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
+type BucketRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // log index of its last change
+	CreatedUnixMs int64                  `protobuf:"varint,2,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
+	Policy        string                 `protobuf:"bytes,3,opt,name=policy,proto3" json:"policy,omitempty"` // JSON
+	// Only such a policy can allow a bypass of governance retention. Otherwise a read-write key could allow it to itself.
+	PolicyByAdmin     bool   `protobuf:"varint,4,opt,name=policy_by_admin,json=policyByAdmin,proto3" json:"policy_by_admin,omitempty"`
+	Cors              string `protobuf:"bytes,5,opt,name=cors,proto3" json:"cors,omitempty"` // XML
+	Location          string `protobuf:"bytes,6,opt,name=location,proto3" json:"location,omitempty"`
+	Ownership         string `protobuf:"bytes,7,opt,name=ownership,proto3" json:"ownership,omitempty"`
+	PublicAccessBlock string `protobuf:"bytes,8,opt,name=public_access_block,json=publicAccessBlock,proto3" json:"public_access_block,omitempty"` // XML
+	Tags              string `protobuf:"bytes,9,opt,name=tags,proto3" json:"tags,omitempty"`                                                      // as a URL query
+	PublicRead        bool   `protobuf:"varint,10,opt,name=public_read,json=publicRead,proto3" json:"public_read,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *BucketRow) Reset() {
+	*x = BucketRow{}
+	mi := &file_messages_rows_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BucketRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BucketRow) ProtoMessage() {}
+
+func (x *BucketRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BucketRow.ProtoReflect.Descriptor instead.
+func (*BucketRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *BucketRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *BucketRow) GetCreatedUnixMs() int64 {
+	if x != nil {
+		return x.CreatedUnixMs
+	}
+	return 0
+}
+
+func (x *BucketRow) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *BucketRow) GetPolicyByAdmin() bool {
+	if x != nil {
+		return x.PolicyByAdmin
+	}
+	return false
+}
+
+func (x *BucketRow) GetCors() string {
+	if x != nil {
+		return x.Cors
+	}
+	return ""
+}
+
+func (x *BucketRow) GetLocation() string {
+	if x != nil {
+		return x.Location
+	}
+	return ""
+}
+
+func (x *BucketRow) GetOwnership() string {
+	if x != nil {
+		return x.Ownership
+	}
+	return ""
+}
+
+func (x *BucketRow) GetPublicAccessBlock() string {
+	if x != nil {
+		return x.PublicAccessBlock
+	}
+	return ""
+}
+
+func (x *BucketRow) GetTags() string {
+	if x != nil {
+		return x.Tags
+	}
+	return ""
+}
+
+func (x *BucketRow) GetPublicRead() bool {
+	if x != nil {
+		return x.PublicRead
+	}
+	return false
+}
+
+type NamedBucket struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Row           *BucketRow             `protobuf:"bytes,3,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamedBucket) Reset() {
+	*x = NamedBucket{}
+	mi := &file_messages_rows_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamedBucket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamedBucket) ProtoMessage() {}
+
+func (x *NamedBucket) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamedBucket.ProtoReflect.Descriptor instead.
+func (*NamedBucket) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NamedBucket) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *NamedBucket) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamedBucket) GetRow() *BucketRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
 }
 
 // Where a piece of a file is: one record in one volume.
@@ -370,7 +548,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_messages_rows_proto_msgTypes[0]
+	mi := &file_messages_rows_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +560,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[0]
+	mi := &file_messages_rows_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +573,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Extent) GetVolume() uint64 {
@@ -480,7 +658,7 @@ type FileRow struct {
 
 func (x *FileRow) Reset() {
 	*x = FileRow{}
-	mi := &file_messages_rows_proto_msgTypes[1]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +670,7 @@ func (x *FileRow) String() string {
 func (*FileRow) ProtoMessage() {}
 
 func (x *FileRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[1]
+	mi := &file_messages_rows_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +683,7 @@ func (x *FileRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRow.ProtoReflect.Descriptor instead.
 func (*FileRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{1}
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *FileRow) GetVersion() uint64 {
@@ -713,7 +891,7 @@ type Digests struct {
 
 func (x *Digests) Reset() {
 	*x = Digests{}
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +903,7 @@ func (x *Digests) String() string {
 func (*Digests) ProtoMessage() {}
 
 func (x *Digests) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +916,7 @@ func (x *Digests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digests.ProtoReflect.Descriptor instead.
 func (*Digests) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Digests) GetMd5() []byte {
@@ -804,7 +982,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +994,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +1007,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ObjectLock) GetMode() uint32 {
@@ -879,7 +1057,7 @@ type LockRule struct {
 
 func (x *LockRule) Reset() {
 	*x = LockRule{}
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +1069,7 @@ func (x *LockRule) String() string {
 func (*LockRule) ProtoMessage() {}
 
 func (x *LockRule) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +1082,7 @@ func (x *LockRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRule.ProtoReflect.Descriptor instead.
 func (*LockRule) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LockRule) GetMode() uint32 {
@@ -947,7 +1125,7 @@ type LinkStamp struct {
 
 func (x *LinkStamp) Reset() {
 	*x = LinkStamp{}
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1137,7 @@ func (x *LinkStamp) String() string {
 func (*LinkStamp) ProtoMessage() {}
 
 func (x *LinkStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1150,7 @@ func (x *LinkStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
 func (*LinkStamp) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LinkStamp) GetLink() uint64 {
@@ -1049,7 +1227,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1239,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1252,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -1103,7 +1281,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1115,7 +1293,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1128,7 +1306,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -1219,7 +1397,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1409,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1422,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -1304,7 +1482,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1494,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1507,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -1511,7 +1689,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1701,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1714,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -1613,7 +1791,7 @@ type FileLimit struct {
 
 func (x *FileLimit) Reset() {
 	*x = FileLimit{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1803,7 @@ func (x *FileLimit) String() string {
 func (*FileLimit) ProtoMessage() {}
 
 func (x *FileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1816,7 @@ func (x *FileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
 func (*FileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FileLimit) GetFiles() int64 {
@@ -1669,7 +1847,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +1859,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +1872,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1736,7 +1914,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1748,7 +1926,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1761,7 +1939,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1795,7 +1973,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1807,7 +1985,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1820,7 +1998,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -1869,7 +2047,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +2059,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +2072,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -1927,7 +2105,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1939,7 +2117,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1952,7 +2130,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -2017,7 +2195,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2207,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2220,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -2083,7 +2261,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2273,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2286,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -2139,7 +2317,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2329,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2342,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -2215,7 +2393,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2227,7 +2405,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2240,7 +2418,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *IdempotencyRow) GetKey() string {
@@ -2292,7 +2470,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2482,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2495,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2461,7 +2639,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2473,7 +2651,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2486,7 +2664,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2572,7 +2750,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2762,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2775,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2789,7 +2967,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2801,7 +2979,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2814,7 +2992,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -2862,7 +3040,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2874,7 +3052,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2887,7 +3065,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -2932,7 +3110,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2944,7 +3122,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2957,7 +3135,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -3082,7 +3260,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3272,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3285,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -3152,7 +3330,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3164,7 +3342,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3177,7 +3355,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3342,7 +3520,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3532,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3545,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3515,7 +3693,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3527,7 +3705,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3540,7 +3718,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3577,7 +3755,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3589,7 +3767,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3602,7 +3780,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3648,7 +3826,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3660,7 +3838,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3673,7 +3851,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{32}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3749,7 +3927,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3761,7 +3939,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3774,7 +3952,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+	return file_messages_rows_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -3894,7 +4072,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +4084,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +4097,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -3946,7 +4124,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3958,7 +4136,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3971,7 +4149,7 @@ func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
 func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *LinkStamp_Seen) GetOrigin() uint64 {
@@ -3999,7 +4177,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4011,7 +4189,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4024,7 +4202,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -4062,7 +4240,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4252,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4265,7 @@ func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *IdempotencyRow_Write) GetItem() uint32 {
@@ -4137,7 +4315,24 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xbf\x01\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
+	"\tBucketRow\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12&\n" +
+	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x16\n" +
+	"\x06policy\x18\x03 \x01(\tR\x06policy\x12&\n" +
+	"\x0fpolicy_by_admin\x18\x04 \x01(\bR\rpolicyByAdmin\x12\x12\n" +
+	"\x04cors\x18\x05 \x01(\tR\x04cors\x12\x1a\n" +
+	"\blocation\x18\x06 \x01(\tR\blocation\x12\x1c\n" +
+	"\townership\x18\a \x01(\tR\townership\x12.\n" +
+	"\x13public_access_block\x18\b \x01(\tR\x11publicAccessBlock\x12\x12\n" +
+	"\x04tags\x18\t \x01(\tR\x04tags\x12\x1f\n" +
+	"\vpublic_read\x18\n" +
+	" \x01(\bR\n" +
+	"publicRead\"b\n" +
+	"\vNamedBucket\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
+	"\x03row\x18\x03 \x01(\v2\x15.tiercel.v1.BucketRowR\x03row\"\xbf\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -4629,7 +4824,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -4637,102 +4832,105 @@ var file_messages_rows_proto_goTypes = []any{
 	(JobKind)(0),                 // 3: tiercel.v1.JobKind
 	(JobState)(0),                // 4: tiercel.v1.JobState
 	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
-	(*Extent)(nil),               // 6: tiercel.v1.Extent
-	(*FileRow)(nil),              // 7: tiercel.v1.FileRow
-	(*Digests)(nil),              // 8: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 9: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 10: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 11: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),          // 12: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 13: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 14: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 15: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 16: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 17: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 18: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 19: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 20: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 21: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 22: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 23: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 24: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 25: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 26: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 27: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 28: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 29: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 30: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 31: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 32: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 33: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 34: tiercel.v1.Settings
-	(*JobRow)(nil),               // 35: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 36: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 37: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 38: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 39: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 40: tiercel.v1.StagingRow
-	nil,                          // 41: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 42: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 43: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 44: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 45: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),         // 46: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),      // 47: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 48: tiercel.v1.BackupPin
-	(*Release)(nil),              // 49: tiercel.v1.Release
+	(*BucketRow)(nil),            // 6: tiercel.v1.BucketRow
+	(*NamedBucket)(nil),          // 7: tiercel.v1.NamedBucket
+	(*Extent)(nil),               // 8: tiercel.v1.Extent
+	(*FileRow)(nil),              // 9: tiercel.v1.FileRow
+	(*Digests)(nil),              // 10: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 11: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 12: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 13: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),          // 14: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 15: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 16: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 17: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 18: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 19: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 20: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 21: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 22: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 23: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 24: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 25: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 26: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 27: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 28: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 29: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 30: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 31: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 32: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 33: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 34: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 35: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 36: tiercel.v1.Settings
+	(*JobRow)(nil),               // 37: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 38: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 39: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 40: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 41: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 42: tiercel.v1.StagingRow
+	nil,                          // 43: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 44: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 45: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 46: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 47: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),         // 48: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),      // 49: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 50: tiercel.v1.BackupPin
+	(*Release)(nil),              // 51: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
-	6,  // 0: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	41, // 1: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	8,  // 2: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	11, // 3: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	9,  // 4: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	46, // 5: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	42, // 6: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	11, // 7: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	6,  // 8: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 9: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	13, // 10: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	14, // 11: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	33, // 12: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	33, // 13: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	18, // 14: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	17, // 15: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	19, // 16: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 17: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	10, // 18: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	43, // 19: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	19, // 20: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	47, // 21: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	47, // 22: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	24, // 23: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	39, // 24: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	44, // 25: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 26: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	28, // 27: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 28: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 29: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	38, // 30: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	37, // 31: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	34, // 32: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	32, // 33: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	33, // 34: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	31, // 35: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	33, // 36: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	48, // 37: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	30, // 38: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 39: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 40: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	36, // 41: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	45, // 42: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	49, // 43: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 44: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	6,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
+	8,  // 1: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	43, // 2: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	10, // 3: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	13, // 4: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	11, // 5: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	48, // 6: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	44, // 7: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	13, // 8: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	8,  // 9: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 10: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	15, // 11: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	16, // 12: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	35, // 13: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	35, // 14: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	20, // 15: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	19, // 16: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	21, // 17: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 18: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	12, // 19: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	45, // 20: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	21, // 21: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	49, // 22: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	49, // 23: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	26, // 24: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	41, // 25: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	46, // 26: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 27: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	30, // 28: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 29: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 30: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	40, // 31: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	39, // 32: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	36, // 33: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	34, // 34: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	35, // 35: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	33, // 36: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	35, // 37: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	50, // 38: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	32, // 39: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 40: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 41: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	38, // 42: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	47, // 43: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	51, // 44: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 45: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4744,14 +4942,14 @@ func file_messages_rows_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
-	file_messages_rows_proto_msgTypes[3].OneofWrappers = []any{}
+	file_messages_rows_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   40,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -174,6 +174,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 		g.admitChecked(ctx, m.Header, mutation(cmd, move.Tenant, move.From, move.To), release.CheckMove(move))
 		return
 	}
+	if change := m.GetBucket(); change != nil {
+		cmd := &messages.Command{Kind: &messages.Command_ChangeBucket{ChangeBucket: change}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("bucket", change))
+		return
+	}
 	if set := m.GetLifecycle(); set != nil {
 		cmd := &messages.Command{Kind: &messages.Command_SetLifecycle{SetLifecycle: set}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, set.Tenant, set.Prefix),

@@ -54,6 +54,29 @@ func TestStory_AReplayedFileKeepsItsLock(t *testing.T) {
 	assert.EqualValues(t, 3, stat.Row.SizeBytes)
 }
 
+func TestStory_ChangesOfBucketsAreReplayed(t *testing.T) {
+	c := newForgetfulCluster(t, 1732)
+	set := func(name string, row *messages.BucketRow) {
+		require.NoError(t, c.edgeOf(c.master).ChangeBucket(t.Context(),
+			&messages.ChangeBucket{Tenant: clientTenant, Name: name, Row: row}))
+	}
+	for _, name := range []string{"changed", "deleted", "same"} {
+		set(name, &messages.BucketRow{Policy: "old"})
+	}
+	c.story.world.Run(time.Second)
+	c.beginLostPeriod()
+	set("changed", &messages.BucketRow{Policy: "new"})
+	set("created", &messages.BucketRow{Policy: "new"})
+	set("deleted", nil)
+	c.replayLostPeriod()
+	policies := map[string]string{}
+	page := c.story.master().catalog.Page(&messages.List{Of: messages.List_BUCKETS, Tenant: clientTenant})
+	for _, b := range page.Buckets {
+		policies[b.Name] = b.Row.Policy
+	}
+	assert.Equal(t, map[string]string{"changed": "new", "created": "new", "same": "old"}, policies)
+}
+
 func TestStory_ThePartsOfALinkDoNotBlockAReplay(t *testing.T) {
 	c := newForgetfulCluster(t, 1731)
 	_, err := c.edgeOf(c.master).ChangeLink(t.Context(), &messages.ChangeLink{

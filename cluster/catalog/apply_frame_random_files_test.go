@@ -87,7 +87,7 @@ func (s *randomSite) files() {
 	name, row := s.stored("/m", "/m", "/")
 	same := s.attributes(s.path())
 	same.Tier, same.SizeBytes, same.Crc32C = row.Tier, row.SizeBytes, row.Crc32C
-	switch s.some(14) {
+	switch s.some(15) {
 	case 0:
 		s.send(&messages.DeleteFile{
 			Tenant: s.tenant, Path: oneOf(s, name, s.path()), Conditions: &messages.Conditions{MarkMissing: s.oneIn(2)},
@@ -112,6 +112,8 @@ func (s *randomSite) files() {
 		s.multipart()
 	case 9:
 		s.upload()
+	case 10:
+		s.bucket()
 	default:
 		s.write(s.attributes(s.path()))
 	}

@@ -49,7 +49,8 @@ var frames = map[string]func(*frame){
 			f.mayIf(named && u.Session == f.cmd.Session, "u/"+id, "-")
 		}
 	}),
-	"open_session": frameFor((*frame).openSession),
+	"change_bucket": treeFrame(tree.changeBucket),
+	"open_session":  frameFor((*frame).openSession),
 
 	// Versions and lifecycle rules.
 	"set_versioning":        treeFrame(tree.setVersioning),

@@ -27,6 +27,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetDeleteFile, s.DeleteFile),
 		on((*command).GetMoveFile, s.MoveFile),
 		on((*command).GetComposeFile, s.ComposeFile),
+		on((*command).GetChangeBucket, s.ChangeBucket),
 		on((*command).GetChangeVersion, s.ChangeVersion),
 		on((*command).GetChangeRelease, s.ChangeRelease),
 		on((*command).GetMoveDirectory, s.MoveDirectory),

@@ -14,6 +14,8 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 	case m.Of == messages.List_STAGINGS:
 		areas, next := c.state.Stagings(m.Tenant, m.Prefix, m.After)
 		return &messages.ListReply{Prefixes: areas, Next: next}
+	case m.Of == messages.List_BUCKETS:
+		return c.state.BucketPage(m)
 	case m.Of >= messages.List_RELEASES:
 		return c.state.ReleasePage(m)
 	case m.Of >= messages.List_LIFECYCLE:

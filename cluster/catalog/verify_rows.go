@@ -34,6 +34,8 @@ func (a *audit) row(key, value string) {
 		a.planned(key, expiry.Deadlines(a.c.state.StagingPlan(rest)))
 	case table.PrefixManifest:
 		a.manifestRow(key, rest, value)
+	case table.PrefixBucket:
+		a.chargedRow(key, value, &messages.BucketRow{})
 	case table.PrefixEvent:
 		a.eventRow(key, value)
 	case table.PrefixGarbage:
@@ -81,6 +83,14 @@ func (a *audit) decode(key, value string, row proto.Message) bool {
 		a.problem("row %q is not in its canonical encoding", key)
 	}
 	return true
+}
+
+// chargedRow decodes a row and adds it to the usage of its tenant.
+func (a *audit) chargedRow(key, value string, row proto.Message) {
+	a.decode(key, value, row)
+	tenant, _, _ := strings.Cut(key[2:], "\x00")
+	t, charge := namespace.Sum(a.usage, tenant), namespace.ChargeOfRow(row)
+	t.Files, t.UsedBytes = t.Files+charge.Files, t.UsedBytes+charge.Bytes
 }
 
 // owners counts the rows that refer to a manifest of that size.

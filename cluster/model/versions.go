@@ -28,6 +28,9 @@ const (
 	PartsDir = RecordsDir + "parts/"
 )
 
+// ReasonNoBucket is the reason of a not_found for a bucket.
+const ReasonNoBucket = "no_bucket"
+
 // LostFoundDir has the content that a recovery has found, and the versions that lost a conflict of a link.
 const LostFoundDir = "/lost+found/"
 

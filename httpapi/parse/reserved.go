@@ -66,7 +66,7 @@ func CheckReadable(path string) error {
 func CheckWritable(paths ...string) error {
 	if slices.ContainsFunc(paths, model.InRecordsDir) {
 		return model.Errorf(model.CodeInvalidArgument, "check path",
-			"%s holds the settings of buckets, unfinished uploads and releases; "+
+			"%s holds unfinished uploads and releases; "+
 				"change them with an S3 client, /uploads or /releases", model.RecordsDir)
 	}
 	return nil

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
@@ -18,20 +17,18 @@ const (
 	fieldACL   = "x-amz-acl"
 	publicRead = "public-read"
 	allUsers   = "http://acs.amazonaws.com/groups/global/AllUsers"
-	// metaACL is publicRead for a bucket, or absent.
-	metaACL model.SystemKey = model.MetaHidden + "acl"
 )
 
 var errOtherACL = s3err.New(http.StatusBadRequest, "AccessControlListNotSupported", "The bucket does not allow ACLs.")
 
 // honorsACLs reports whether public-read has an effect in a bucket.
 func (b *record) honorsACLs() bool {
-	return b != nil && b.setting(metaOwnership) != ownerEnforced && !b.block.IgnorePublicAcls
+	return b != nil && b.row.GetOwnership() != ownerEnforced && !b.block.IgnorePublicAcls
 }
 
 // mayByACL rejects an action of an unsigned request unless an ACL allows it.
 func (r *request) mayByACL(action string) error {
-	listable := r.record.honorsACLs() && r.record.setting(metaACL) == publicRead
+	listable := r.record.honorsACLs() && r.record.row.GetPublicRead()
 	switch {
 	case listable && (action == listBucket || action == listVersions):
 		return nil
@@ -74,7 +71,7 @@ func (r *request) requestedACL(b *record) (public bool, err error) {
 func (b *record) allowsPublicACL() error {
 	switch {
 	case b == nil:
-	case b.setting(metaOwnership) == ownerEnforced:
+	case b.row.GetOwnership() == ownerEnforced:
 		return errOtherACL
 	case b.block.BlockPublicAcls:
 		return s3err.Denied("the public access block of this bucket has BlockPublicAcls")
@@ -88,7 +85,7 @@ func (r *request) addACL(a *attributes) (err error) {
 }
 
 // addBucketACL adds the ACL and the ownership that CreateBucket asks for to the settings of the bucket.
-func (r *request) addBucketACL(meta *model.Meta) error {
+func (r *request) addBucketACL(row *bucketRow) error {
 	const field = "x-amz-object-ownership"
 	ownership := r.field(field)
 	public, err := r.requestedACL(nil)
@@ -97,10 +94,8 @@ func (r *request) addBucketACL(meta *model.Meta) error {
 		return s3err.InvalidArgument(field, ownership, "Invalid %s header: %s", field, ownership)
 	case ownership == ownerEnforced && (public || err == error(errOtherACL)):
 		return errACLWithOwnership
-	case public:
-		meta.Set(metaACL, publicRead)
 	}
-	meta.Set(metaOwnership, ownership)
+	row.PublicRead, row.Ownership = public, ownership
 	return err
 }
 
@@ -165,7 +160,7 @@ func (r *request) getBucketACL() error {
 	if err != nil {
 		return err
 	}
-	return r.replyACL(b.honorsACLs() && b.setting(metaACL) == publicRead)
+	return r.replyACL(b.honorsACLs() && b.row.GetPublicRead())
 }
 
 func (r *request) putBucketACL() error {
@@ -174,9 +169,9 @@ func (r *request) putBucketACL() error {
 	case err != nil:
 		return err
 	case public:
-		return r.setSetting(metaACL, publicRead, (*record).allowsPublicACL)
+		return r.changeSettings(func(b *bucketRow) { b.PublicRead = true }, (*record).allowsPublicACL)
 	}
-	return r.setSetting(metaACL, "", nil)
+	return r.changeSettings(func(b *bucketRow) { b.PublicRead = false }, nil)
 }
 
 func (r *request) getObjectACL() error {

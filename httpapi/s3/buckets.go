@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/policy"
@@ -23,8 +26,8 @@ const (
 
 type bucketEntry struct{ Name, CreationDate, BucketRegion string }
 
-func regionOf(record *messages.FileRow) string {
-	return cmp.Or(metaLocation.In(record.GetMeta()), Region)
+func regionOf(row *bucketRow) string {
+	return cmp.Or(row.GetLocation(), Region)
 }
 
 // listBuckets lists the buckets that were created, and the directories of the tenant with valid bucket names.
@@ -50,7 +53,8 @@ func (r *request) listBuckets() error {
 	}{Owner: r.owner(), Prefix: prefix}
 	list := &out.Buckets.Bucket
 	for _, name := range slices.Sorted(maps.Keys(records)) {
-		entry := bucketEntry{name, timestamp(createdAt(records[name])), regionOf(records[name])}
+		created := time.Unix(records[name].GetCreatedUnixMs()/1000, 0).UTC()
+		entry := bucketEntry{name, timestamp(created), regionOf(records[name])}
 		if !isBucketName(name) || !strings.HasPrefix(name, prefix) || name <= after ||
 			region != "" && region != entry.BucketRegion {
 			continue
@@ -65,27 +69,29 @@ func (r *request) listBuckets() error {
 }
 
 // findBuckets returns the names that may be buckets, with their records. A plain directory has none.
-func (r *request) findBuckets(prefix, after string) (map[string]*messages.FileRow, error) {
-	records := make(map[string]*messages.FileRow)
+func (r *request) findBuckets(prefix, after string) (map[string]*bucketRow, error) {
+	records := make(map[string]*bucketRow)
 	if !shortName.MatchString(prefix) {
 		return records, nil
 	}
-	for _, dir := range []string{"/", bucketsDir} {
-		next := dir + after
-		for pages := 0; pages < maxBucketPages && next != ""; pages++ {
-			page, err := r.entries(&messages.List{Prefix: dir + prefix, Delimiter: "/", After: next})
+	for _, list := range []*messages.List{
+		{Prefix: "/" + prefix, Delimiter: "/", After: "/" + after},
+		{Of: messages.List_BUCKETS, Prefix: prefix, After: after},
+	} {
+		for range maxBucketPages {
+			page, err := r.entries(proto.CloneOf(list))
 			if err != nil {
 				return nil, err
 			}
 			for _, name := range page.Prefixes {
 				records[strings.Trim(name, "/")] = nil
 			}
-			for _, file := range page.Files {
-				if name, isRecord := strings.CutPrefix(file.Path, bucketsDir); isRecord {
-					records[name] = file.Row
-				}
+			for _, b := range page.Buckets {
+				records[b.Name] = b.Row
 			}
-			next = page.Next
+			if list.After = page.Next; list.After == "" {
+				break
+			}
 		}
 	}
 	return records, nil
@@ -97,7 +103,7 @@ func (r *request) headBucket() error {
 }
 
 func (r *request) getLocation() error {
-	return r.reply("LocationConstraint", r.record.setting(metaLocation))
+	return r.reply("LocationConstraint", r.record.row.GetLocation())
 }
 
 // shortName matches the names of locations, and the prefixes of all bucket names.
@@ -126,15 +132,14 @@ func (r *request) createBucket() error {
 	if err != nil {
 		return err
 	}
-	var meta model.Meta
-	if meta.Set(metaTags, all.encode()); in.LocationConstraint != Region {
-		meta.Set(metaLocation, in.LocationConstraint)
+	row := &bucketRow{Tags: all.encode()}
+	if in.LocationConstraint != Region {
+		row.Location = in.LocationConstraint
 	}
-	if err := r.addBucketACL(&meta); err != nil {
+	if err := r.addBucketACL(row); err != nil {
 		return err
 	}
-	defer r.records.drop(bucketID{r.Tenant, r.bucket})
-	if err = r.writeRecord(nil, meta); model.CodeOf(err) == model.CodePreconditionFailed {
+	if err = r.writeBucket(row, new(uint64)); model.CodeOf(err) == model.CodePreconditionFailed {
 		return s3err.New(http.StatusConflict, "BucketAlreadyOwnedByYou",
 			"Your previous request to create the named bucket succeeded and you already own it.").
 			With("BucketName", r.bucket)
@@ -181,8 +186,7 @@ func (r *request) deleteBucket() error {
 	if err != nil {
 		return err
 	}
-	defer r.records.drop(bucketID{r.Tenant, r.bucket})
-	if _, err = r.Store.Delete(r.ctx, r.Tenant, bucketsDir+r.bucket, nil); isNotFound(err) {
+	if err = r.writeBucket(nil, nil); isNotFound(err) {
 		return errNoBucket(r.bucket)
 	}
 	return r.noContent(err)

@@ -9,12 +9,7 @@ import (
 
 // This file decides who may bypass a governance retention, and audits each bypass.
 
-const (
-	bypassGovernance = "BypassGovernanceRetention"
-	// metaAdminPolicy is set in the record of a bucket whose policy was stored by an admin. Only such a policy can
-	// allow a bypass. Otherwise a read-write key, which may change the policy, could allow it to itself.
-	metaAdminPolicy model.SystemKey = model.MetaHidden + "adminpolicy"
-)
+const bypassGovernance = "BypassGovernanceRetention"
 
 // Bypass is a change of one version that overrides its governance retention, if it has one.
 type Bypass struct {
@@ -34,7 +29,7 @@ func (r *request) bypasses(o *object) bool {
 		return false
 	}
 	granted, err := r.applyPolicy(bypassGovernance, "", o)
-	return err == nil && (r.isAdmin() || granted && r.record.setting(metaAdminPolicy) != "")
+	return err == nil && (r.isAdmin() || granted && r.record.row.GetPolicyByAdmin())
 }
 
 // changeVersion applies a change, and audits it if it bypasses governance. It is safe for concurrent use.

@@ -37,7 +37,7 @@ func (r *request) addCORSHeaders() {
 }
 
 func (r *request) getCORS() error {
-	text, err := r.setting(metaCORS, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
+	text, err := r.setting((*bucketRow).GetCors, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 	if err != nil {
 		return err
 	}
@@ -53,5 +53,5 @@ func (r *request) putCORS() error {
 	if err != nil {
 		return err
 	}
-	return r.setSetting(metaCORS, string(rules.XML()), nil)
+	return r.changeSettings(func(b *bucketRow) { b.Cors = string(rules.XML()) }, nil)
 }

@@ -6,10 +6,11 @@
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
 // form, policy, cors, checksum and s3err.
 //
-// S3's own state is stored in two places:
+// S3's own state is stored in three places:
 //
 //   - System attributes of a file (attributes.go): its ETag, tags, checksum and ACL.
-//   - Files under /.s3/ of the tenant: an empty one for each bucket (record.go), one for each upload in progress, and
+//   - The catalog's table of buckets (record.go).
+//   - Files under /.s3/ of the tenant: one for each upload in progress, and
 //     the parts of such uploads. Completing an upload makes one file of its parts without copying them.
 //
 // docs/operations/s3.md says what is supported.

@@ -112,7 +112,7 @@ func (r *request) lockNewBucket() error {
 		err = r.setLockRule(&messages.LockRule{})
 	}
 	if err != nil {
-		_, _ = r.Store.Delete(r.ctx, r.Tenant, bucketsDir+r.bucket, nil) // the client gets the first error
+		_ = r.writeBucket(nil, nil) // the client gets the first error
 	}
 	return err
 }

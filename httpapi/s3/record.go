@@ -1,12 +1,15 @@
 package s3
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/cors"
@@ -15,18 +18,7 @@ import (
 	"tiercel/messages"
 )
 
-const bucketsDir = model.RecordsDir + "buckets/"
-
-// The record of a bucket is an empty file in bucketsDir. Its system attributes are the bucket's settings, so they are
-// as durable as the catalog, and no volume is needed to read them. It also uses metaTags and metaACL.
-const (
-	metaCreated     model.SystemKey = model.MetaHidden + "created" // Unix seconds; absent until the first change
-	metaPolicy      model.SystemKey = model.MetaHidden + "policy"
-	metaCORS        model.SystemKey = model.MetaHidden + "cors"
-	metaLocation    model.SystemKey = model.MetaHidden + "location"
-	metaOwnership   model.SystemKey = model.MetaHidden + "ownership"
-	metaPublicBlock model.SystemKey = model.MetaHidden + "block" // as XML
-)
+type bucketRow = messages.BucketRow
 
 const (
 	recordLifetime = 2 * time.Second // how long a node uses a record before it reads it again
@@ -36,49 +28,28 @@ const (
 
 // record holds the settings of a bucket. It is never modified.
 type record struct {
-	row     *messages.FileRow // nil for a directory that was made by other means than S3
-	policy  *policy.Policy    // nil if there is none
-	cors    *cors.Config      // nil if there are no rules
+	row     *bucketRow     // nil for a directory that was made by other means than S3
+	policy  *policy.Policy // nil if there is none
+	cors    *cors.Config   // nil if there are no rules
 	block   publicAccessBlock
 	expires time.Time
 }
 
-func (b *record) setting(key model.SystemKey) string { return key.In(b.row.GetMeta()) }
-
-// has reports whether the settings have these values.
-func (b *record) has(values map[model.SystemKey]string) bool {
-	for key, value := range values {
-		if b.setting(key) != value {
-			return false
-		}
-	}
-	return true
-}
-
 // parse fills the fields that are derived from the row.
 func (b *record) parse(bucket string) (err error) {
-	if text := b.setting(metaPolicy); text != "" {
+	if text := b.row.GetPolicy(); text != "" {
 		b.policy, err = policy.Parse([]byte(text), bucket)
 	}
-	if text := b.setting(metaPublicBlock); text != "" && err == nil {
+	if text := b.row.GetPublicAccessBlock(); text != "" && err == nil {
 		err = decodeXML([]byte(text), rootPublicBlock, &b.block)
 	}
-	if text := b.setting(metaCORS); text != "" {
+	if text := b.row.GetCors(); text != "" {
 		b.cors, _ = cors.Parse([]byte(text)) // rules that cannot be read allow nothing
 	}
 	if err != nil {
 		return fmt.Errorf("read the settings of %s: %s", bucket, err.Error()) // not the client's fault
 	}
 	return nil
-}
-
-// createdAt returns the creation time of a bucket from the row of its record. Without a row it is the start of 1970.
-func createdAt(row *messages.FileRow) time.Time {
-	seconds, err := strconv.ParseInt(metaCreated.In(row.GetMeta()), 10, 64)
-	if err != nil {
-		seconds = row.GetModifiedUnixMs() / 1000
-	}
-	return time.Unix(seconds, 0).UTC()
 }
 
 type bucketID struct{ tenant, name string }
@@ -144,14 +115,13 @@ func (r *request) recordOf(bucket string) (*record, error) {
 
 // readRecord returns the newest record of a bucket, or NoSuchBucket. A directory with files counts as a bucket.
 func (r *request) readRecord(bucket string) (*record, error) {
-	b, path := &record{expires: time.Now().Add(recordLifetime)}, bucketsDir+bucket
+	b := &record{expires: time.Now().Add(recordLifetime)}
 	// Unlike Stat, this never answers from a catalog that may be behind, where a policy could be missing.
-	page, err := r.entries(&messages.List{Prefix: path, Limit: 1})
+	page, err := r.entries(&messages.List{Of: messages.List_BUCKETS, Prefix: bucket, Limit: 1})
 	if err != nil {
 		return nil, err
 	}
-	if len(page.Files) > 0 && page.Files[0].Path == path {
-		b.row = page.Files[0].Row
+	if b.row = page.Bucket(bucket); b.row != nil {
 		err = b.parse(bucket)
 	} else if empty, unknown := r.isEmpty(bucket); empty {
 		err = errNoBucket(bucket)
@@ -171,15 +141,15 @@ func (r *request) isEmpty(bucket string) (bool, error) {
 }
 
 // setting returns the newest value of a setting. If the bucket does not have it, it returns a 404 with this code.
-func (r *request) setting(key model.SystemKey, code, message string) (string, error) {
+func (r *request) setting(get func(*bucketRow) string, code, message string) (string, error) {
 	b, err := r.readRecord(r.bucket)
 	if err != nil {
 		return "", err
 	}
-	if b.setting(key) == "" {
+	if get(b.row) == "" {
 		return "", r.errNotConfigured(code, message)
 	}
-	return b.setting(key), nil
+	return get(b.row), nil
 }
 
 func (r *request) errNotConfigured(code, message string) error {
@@ -187,49 +157,43 @@ func (r *request) errNotConfigured(code, message string) error {
 }
 
 // removes returns the handler that deletes a setting.
-func removes(key model.SystemKey) func(*request) error {
-	return func(r *request) error { return r.noContent(r.setSetting(key, "", nil)) }
+func removes(unset func(*bucketRow)) func(*request) error {
+	return func(r *request) error { return r.noContent(r.changeSettings(unset, nil)) }
 }
 
-// setSetting changes one setting and keeps the others. An empty value removes it. allowed, if not nil, may reject the
-// change because of the other settings; they cannot change in between.
-func (r *request) setSetting(key model.SystemKey, value string, allowed func(*record) error) error {
-	return r.setSettings(map[model.SystemKey]string{key: value}, allowed)
-}
-
-// setSettings is setSetting for several settings, which change together.
-func (r *request) setSettings(values map[model.SystemKey]string, allowed func(*record) error) error {
-	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+// changeSettings changes some settings and keeps the others. allowed, if not nil, may reject the change because of the
+// other settings; they cannot change in between.
+func (r *request) changeSettings(change func(*bucketRow), allowed func(*record) error) error {
 	for range recordTries {
 		old, err := r.readRecord(r.bucket)
 		if err == nil && allowed != nil {
 			err = allowed(old)
 		}
-		if err == nil && !old.has(values) {
-			meta := model.DecodeMeta(old.row.GetMeta())
-			meta.Set(metaCreated, strconv.FormatInt(createdAt(old.row).Unix(), 10))
-			for key, value := range values {
-				meta.Set(key, value)
-			}
-			err = r.writeRecord(old.row, meta)
+		if err != nil {
+			return err
 		}
-		if model.CodeOf(err) != model.CodePreconditionFailed && !isNotFound(err) {
+		before := cmp.Or(old.row, &bucketRow{CreatedUnixMs: 1}) // a plain directory stays listed with the date 1970
+		row := proto.CloneOf(before)
+		change(row)
+		if proto.Equal(row, before) {
+			r.records.drop(bucketID{r.Tenant, r.bucket})
+			return nil
+		}
+		if err := r.writeBucket(row, &before.Version); model.CodeOf(err) != model.CodePreconditionFailed {
 			return err
 		}
 	}
 	return model.Errorf(model.CodeOverloaded, "change bucket", "other requests keep changing this bucket; try again")
 }
 
-// writeRecord writes a record, on the condition that its row is still old. That is nil for a new record.
-func (r *request) writeRecord(old *messages.FileRow, meta model.Meta) (err error) {
-	req := &model.PutRequest{Path: bucketsDir + r.bucket, MustNotExist: old == nil}
-	if req.Meta, err = meta.Encode(); err != nil {
+// writeBucket sends a ChangeBucket for the request's bucket.
+func (r *request) writeBucket(row *bucketRow, ifVersion *uint64) error {
+	if row.SettingsBytes() > model.MaxMetaBytes || !utf8.ValidString(row.GetPolicy()) {
 		return model.Errorf(model.CodeInvalidArgument, "change bucket",
-			"the policy, CORS rules and tags of a bucket may have at most %d bytes together", model.MaxMetaBytes)
+			"the policy, CORS rules and tags of a bucket must be UTF-8 of at most %d bytes together",
+			model.MaxMetaBytes)
 	}
-	if old != nil {
-		req.IfMatch, req.Versions = true, []uint64{old.Version}
-	}
-	_, err = r.put(req)
-	return err
+	defer r.records.drop(bucketID{r.Tenant, r.bucket})
+	return r.Store.ChangeBucket(r.ctx,
+		&messages.ChangeBucket{Tenant: r.Tenant, Name: r.bucket, Row: row, IfVersion: ifVersion})
 }

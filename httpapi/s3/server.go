@@ -25,6 +25,7 @@ type Store interface {
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	// StatVersion returns the row of one version of a file, or not_found. 0 is the current version.
 	StatVersion(ctx context.Context, tenant, path string, id uint64, withVolumes bool) (*messages.StatReply, error)
+	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	SetVersioning(ctx context.Context, rule *messages.SetVersioning) error
 	ChangeVersion(ctx context.Context, change *messages.ChangeVersion) (*messages.CommandResult, error)
 	// Lifecycle returns the lifecycle rules whose prefix begins with this one.

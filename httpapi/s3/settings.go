@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/policy"
 	"tiercel/httpapi/s3/s3err"
 )
@@ -13,7 +12,7 @@ import (
 // This file has the settings that control public access to a bucket: policy, public access block and ownership.
 
 func (r *request) getPolicy() error {
-	text, err := r.setting(metaPolicy, "NoSuchBucketPolicy", "The bucket policy does not exist.")
+	text, err := r.setting((*bucketRow).GetPolicy, "NoSuchBucketPolicy", "The bucket policy does not exist.")
 	if err != nil {
 		return err
 	}
@@ -35,13 +34,11 @@ func (r *request) putPolicy() error {
 	if err != nil {
 		return err
 	}
-	values := map[model.SystemKey]string{metaPolicy: string(r.document), metaAdminPolicy: ""}
-	if r.isAdmin() {
-		values[metaAdminPolicy] = "yes"
-	} else if p.AllowsByName("s3:" + bypassGovernance) {
+	if !r.isAdmin() && p.AllowsByName("s3:"+bypassGovernance) {
 		return s3err.Denied("only an admin key can store a policy that allows s3:%s", bypassGovernance)
 	}
-	return r.noContent(r.setSettings(values, func(b *record) error {
+	set := func(b *bucketRow) { b.Policy, b.PolicyByAdmin = string(r.document), r.isAdmin() }
+	return r.noContent(r.changeSettings(set, func(b *record) error {
 		if b.block.BlockPublicPolicy && p.Public() {
 			return s3err.Denied("the public access block of this bucket has BlockPublicPolicy")
 		}
@@ -56,7 +53,7 @@ func (r *request) getPolicyStatus() error {
 		return err
 	}
 	return r.reply("PolicyStatus", struct{ IsPublic bool }{
-		b.policy != nil && b.policy.Public() || b.honorsACLs() && b.setting(metaACL) == publicRead,
+		b.policy != nil && b.policy.Public() || b.honorsACLs() && b.row.GetPublicRead(),
 	})
 }
 
@@ -67,7 +64,7 @@ type publicAccessBlock struct {
 }
 
 func (r *request) getPublicAccessBlock() error {
-	text, err := r.setting(metaPublicBlock, "NoSuchPublicAccessBlockConfiguration",
+	text, err := r.setting((*bucketRow).GetPublicAccessBlock, "NoSuchPublicAccessBlockConfiguration",
 		"The public access block configuration was not found")
 	if err != nil {
 		return err
@@ -84,7 +81,7 @@ func (r *request) putPublicAccessBlock() error {
 	if err != nil {
 		return err
 	}
-	return r.setSetting(metaPublicBlock, string(text[len(xml.Header):]), nil)
+	return r.changeSettings(func(b *bucketRow) { b.PublicAccessBlock = string(text[len(xml.Header):]) }, nil)
 }
 
 const (
@@ -104,7 +101,7 @@ type ownershipControls struct {
 }
 
 func (r *request) getOwnership() error {
-	ownership, err := r.setting(metaOwnership, "OwnershipControlsNotFoundError",
+	ownership, err := r.setting((*bucketRow).GetOwnership, "OwnershipControlsNotFoundError",
 		"The bucket ownership controls were not found.")
 	if err != nil {
 		return err
@@ -117,8 +114,8 @@ func (r *request) putOwnership() error {
 	if r.decode(rootOwnership, &in) != nil || len(in.Rules) != 1 || !slices.Contains(ownerships, in.Rules[0]) {
 		return s3err.MalformedXML
 	}
-	return r.setSetting(metaOwnership, in.Rules[0], func(b *record) error {
-		if in.Rules[0] == ownerEnforced && b.setting(metaACL) != "" {
+	return r.changeSettings(func(b *bucketRow) { b.Ownership = in.Rules[0] }, func(b *record) error {
+		if in.Rules[0] == ownerEnforced && b.row.GetPublicRead() {
 			return errACLWithOwnership
 		}
 		return nil

@@ -2,9 +2,11 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +19,7 @@ import (
 type rowStore struct {
 	mu            sync.Mutex
 	rows          map[string]*messages.FileRow
+	buckets       map[string]*bucketRow     // by tenant/name
 	rules         []*messages.LifecycleRule // of all tenants
 	writes, lists uint64
 	change        *messages.ChangeVersion   // the last one
@@ -103,6 +106,11 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 			reply.Files = append(reply.Files, &messages.ListedFile{Path: name[len(req.Tenant):], Row: s.rows[name]})
 		}
 	}
+	for _, key := range slices.Sorted(maps.Keys(s.buckets)) {
+		if req.Of == messages.List_BUCKETS && strings.HasPrefix(key, req.Tenant+"/"+req.Prefix) {
+			reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Name: path.Base(key), Row: s.buckets[key]})
+		}
+	}
 	if s.list != nil {
 		reply = s.list(req)
 	}
@@ -132,6 +140,23 @@ func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*message
 	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes}
 	s.rows[m.File.Tenant+m.File.Path].SetAttributes(m.File)
 	return &messages.CommandResult{Version: s.writes}, nil
+}
+
+func (s *rowStore) ChangeBucket(_ context.Context, m *messages.ChangeBucket) error {
+	key := m.Tenant + "/" + m.Name
+	if m.IfVersion != nil && *m.IfVersion != s.buckets[key].GetVersion() {
+		return model.Errorf(model.CodePreconditionFailed, "change bucket", "another version")
+	}
+	if s.buckets == nil {
+		s.buckets = map[string]*bucketRow{}
+	}
+	s.writes++
+	delete(s.buckets, key)
+	if m.Row != nil {
+		m.Row.Version, m.Row.CreatedUnixMs = s.writes, cmp.Or(m.Row.CreatedUnixMs, int64(s.writes)*1000)
+		s.buckets[key] = m.Row
+	}
+	return nil
 }
 
 func (s *rowStore) SetVersioning(_ context.Context, m *messages.SetVersioning) error {

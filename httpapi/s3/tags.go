@@ -150,7 +150,7 @@ func (r *request) setObjectTags(all tags) error {
 }
 
 func (r *request) getBucketTags() error {
-	stored, err := r.setting(metaTags, "NoSuchTagSet", "The TagSet does not exist.")
+	stored, err := r.setting((*bucketRow).GetTags, "NoSuchTagSet", "The TagSet does not exist.")
 	if err != nil {
 		return err
 	}
@@ -162,5 +162,5 @@ func (r *request) putBucketTags() error {
 	if err != nil {
 		return err
 	}
-	return r.noContent(r.setSetting(metaTags, all.encode(), nil))
+	return r.noContent(r.changeSettings(func(b *bucketRow) { b.Tags = all.encode() }, nil))
 }

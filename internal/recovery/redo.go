@@ -29,6 +29,7 @@ type Cluster interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
+	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ProbeExtent(ctx context.Context, e *messages.Extent) error
 	ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error)
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
@@ -116,6 +117,8 @@ type redoing struct {
 	copying    bool                        // first pass of remove, which deletes nothing
 	failed     error                       // why content could not be fetched
 	gone       map[uint64]bool             // volumes that could not be read
+
+	bucketNotes []string // changes of buckets that are not replayed, for named
 }
 
 func (r *redoing) redoAll(ctx context.Context) error {
@@ -138,6 +141,9 @@ func (r *redoing) redoAll(ctx context.Context) error {
 	r.gap = archive.Gap{
 		From: r.part.From, Common: catalog.CommonBelow(r.part.Cluster, r.part.Committed, status.Cluster),
 		RemovedAt: status.RemovedAt,
+	}
+	if err := r.storeBuckets(ctx); err != nil {
+		return err
 	}
 	for range 2 { // the deletes of the first pass make room for the second
 		if err := r.storeAll(ctx); err != nil {

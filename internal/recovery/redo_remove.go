@@ -32,7 +32,7 @@ func contentOf(tenant string, row *messages.FileRow) content {
 // decide.
 func (r *redoing) remove(ctx context.Context) error {
 	r.failed = nil
-	r.named = nil
+	r.named = slices.Clone(r.bucketNotes)
 	away := make(map[content][]*messages.LostFile)
 	for _, f := range r.part.Away {
 		if f.Row.Version >= r.gap.Common { // older files are here only because their content was moved
@@ -179,7 +179,10 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 		}
 		after = page.Next
 	}
-	return nil
+	if r.copying {
+		return nil
+	}
+	return r.removeBuckets(ctx, tenant)
 }
 
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -200,4 +201,8 @@ func TestRedo_RenamesEachOfSeveralFilesWithTheSameCRC(t *testing.T) {
 	_, err = Redo(t.Context(), c, fs)
 	require.NoError(t, err)
 	assert.Equal(t, []string{"/new", "/to/a", "/to/b"}, slices.Sorted(maps.Keys(c.files)))
+}
+
+func (*playedCluster) ChangeBucket(context.Context, *messages.ChangeBucket) error {
+	return errors.ErrUnsupported
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -24,9 +26,12 @@ type Survey struct {
 	sums  map[string]*messages.TenantRow // used_bytes and files
 }
 
+// chargedTables are the tables whose rows count for quotas, in key order.
+var chargedTables = []string{table.PrefixBucket, table.PrefixCharge, table.PrefixFile}
+
 // BeginSurvey starts a survey.
 func (c *State) BeginSurvey() {
-	c.OpenSurvey = &Survey{at: table.PrefixCharge, moved: c.AppliedIndex, sums: make(map[string]*messages.TenantRow)}
+	c.OpenSurvey = &Survey{moved: c.AppliedIndex, sums: make(map[string]*messages.TenantRow)}
 }
 
 // Survey reads the next rows. ok is false if no survey is in progress.
@@ -36,13 +41,13 @@ func (c *State) Survey(rows int) (done, ok bool) {
 		return false, false
 	}
 	s.moved = c.AppliedIndex
-	if s.at < table.PrefixFile {
-		if !s.read(c, table.PrefixCharge, &rows) {
+	for _, prefix := range chargedTables {
+		s.at = max(s.at, prefix)
+		if strings.HasPrefix(s.at, prefix) && !s.read(c, prefix, &rows) {
 			return false, c.Halted == nil
 		}
-		s.at = table.PrefixFile
 	}
-	return s.read(c, table.PrefixFile, &rows), c.Halted == nil
+	return true, c.Halted == nil
 }
 
 // read adds the next rows with a key prefix, and reports whether it has reached their end.
@@ -119,7 +124,7 @@ func (c *State) Surveyed(key, before, after string) {
 		c.OpenSurvey = nil
 		return
 	}
-	if key > s.at || !strings.HasPrefix(key, table.PrefixFile) && !strings.HasPrefix(key, table.PrefixCharge) {
+	if key > s.at || !table.Known(key) || !slices.Contains(chargedTables, key[:2]) {
 		return
 	}
 	if before != "" {
@@ -130,7 +135,7 @@ func (c *State) Surveyed(key, before, after string) {
 	}
 }
 
-// count adds the row of a file or of a shared charge to the sums, or subtracts it.
+// count adds a row of chargedTables to the sums, or subtracts it.
 func (s *Survey) count(c *State, key, value string, sign int64) {
 	if charge := (&messages.SharedChargeRow{}); strings.HasPrefix(key, table.PrefixCharge) &&
 		c.Decode(key, value, charge) {
@@ -138,14 +143,25 @@ func (s *Survey) count(c *State, key, value string, sign int64) {
 		return
 	}
 	tenant, _, _ := strings.Cut(key[len(table.PrefixFile):], "\x00")
-	row := &messages.FileRow{}
+	row := table.NewRow(key)
 	if !c.Decode(key, value, row) {
 		return
 	}
-	t := Sum(s.sums, tenant)
-	t.Files += sign
-	t.UsedBytes += sign * quota.Charged(row).Bytes
-	s.files += uint64(sign)
+	t, charge := Sum(s.sums, tenant), ChargeOfRow(row)
+	t.Files += sign * charge.Files
+	t.UsedBytes += sign * charge.Bytes
+	s.files += uint64(sign * charge.Files)
+}
+
+// ChargeOfRow returns what a row counts for the tenant with which its name begins.
+func ChargeOfRow(row proto.Message) quota.Usage {
+	switch row := row.(type) {
+	case *messages.FileRow:
+		return quota.Charged(row)
+	case *messages.BucketRow:
+		return quota.ChargeBucket(row)
+	}
+	return quota.Usage{}
 }
 
 // Sum returns the value for a key, and creates it if needed.

@@ -136,7 +136,8 @@ var refusals = map[Reason]refusal{
 	"link_switching": {model.CodeUnavailable,
 		"the link {link} is changing its direction; its new source takes writes when that has ended. " +
 			"If the other cluster is gone, run 'tiercel link promote {link}' here"},
-	"no_volume": {model.CodeNotFound, "there is no volume {volume}"},
+	"no_volume":          {model.CodeNotFound, "there is no volume {volume}"},
+	model.ReasonNoBucket: {model.CodeNotFound, "there is no such bucket"},
 	"no_upload": {model.CodeNotFound,
 		"this session has no upload {upload} for this tenant; begin again"},
 	"precondition": {model.CodePreconditionFailed,

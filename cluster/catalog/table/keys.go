@@ -12,6 +12,7 @@ const (
 	KeyExpiry  = "x"
 
 	PrefixFile        = "f/"
+	PrefixBucket      = "B/"
 	PrefixJob         = "b/"
 	PrefixExpired     = "h/"
 	PrefixGarbage     = "g/"

@@ -13,6 +13,7 @@ import (
 var (
 	Files           = declare[messages.FileRow](PrefixFile, large)
 	Stagings        = declare[messages.StagingRow]("S/", large)
+	Buckets         = declare[messages.BucketRow](PrefixBucket, large)
 	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
 	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
 	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, small)

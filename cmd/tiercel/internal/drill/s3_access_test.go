@@ -102,8 +102,7 @@ func (n *guardedNode) changeSettingsAtOnce(t *testing.T) {
 }
 
 func (n *guardedNode) copyAndRemoveAllFiles(t *testing.T) {
-	records := n.rest + "/api/v1/storage/files?prefix=/.s3/"
-	local, before := filepath.Join(t.TempDir(), "all")+"/", n.text(t, http.DefaultClient, records)
+	local := filepath.Join(t.TempDir(), "all") + "/"
 	for _, args := range [][]string{
 		{"get", "/", local}, {"put", local, "/"}, {"tier", "move", "3", "-r", "/"}, {"rm", "-r", "--all", "/"},
 	} {
@@ -111,7 +110,6 @@ func (n *guardedNode) copyAndRemoveAllFiles(t *testing.T) {
 	}
 	assert.NoDirExists(t, local+".s3")
 	assert.FileExists(t, local+"site/a")
-	assert.Equal(t, before, n.text(t, http.DefaultClient, records))
 }
 
 func (n *guardedNode) settingsHold(t *testing.T) {

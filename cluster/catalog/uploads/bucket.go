@@ -1,0 +1,64 @@
+package uploads
+
+import (
+	"cmp"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// owned returns the name of a tenant's row within its table.
+func owned(tenant, name string) string { return tenant + "\x00" + name }
+
+// validName reports whether a name can be a part of a key.
+func validName(name string) bool { return core.ValidName(name) && model.CheckPath("/"+name) == nil }
+
+// ChangeBucket creates, changes or deletes an S3 bucket.
+func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.CommandResult {
+	switch {
+	case model.CheckTenant(m.GetTenant()) != nil:
+		return refusal.New("bad_tenant")
+	case !validName(m.Name) || strings.Contains(m.Name, "/"):
+		return refusal.BadField("name")
+	case m.Row.SettingsBytes() > model.MaxMetaBytes:
+		return refusal.TooLarge("settings", model.MaxMetaBytes)
+	}
+	name := owned(m.Tenant, m.Name)
+	old := table.Buckets.Get(c, name)
+	if m.IfVersion != nil && *m.IfVersion != old.GetVersion() {
+		return refusal.New("precondition", "current_version", refusal.Decimal(old.GetVersion()))
+	}
+	more := quota.ChargeBucket(m.Row).Minus(quota.ChargeBucket(old))
+	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
+		return refused
+	}
+	switch {
+	case m.Row != nil:
+		row := proto.CloneOf(m.Row)
+		row.Version, row.CreatedUnixMs = e.Index, cmp.Or(row.CreatedUnixMs, e.Cmd.ProposedUnixMs)
+		table.Buckets.Put(c, name, row)
+	case old == nil:
+		return refusal.New(model.ReasonNoBucket)
+	default:
+		table.Buckets.Delete(c, name)
+		c.NoteRemoval(e, m.Tenant)
+	}
+	c.AddUsage(m.Tenant, more)
+	return &messages.CommandResult{Version: e.Index}
+}
+
+// BucketPage answers a List of BUCKETS.
+func (c *State) BucketPage(m *messages.List) *messages.ListReply {
+	reply := &messages.ListReply{}
+	reply.Next = table.Buckets.Page(c, owned(m.Tenant, ""), m, func(name string, row *messages.BucketRow) {
+		reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Tenant: m.Tenant, Name: name, Row: row})
+	})
+	return reply
+}

@@ -1,0 +1,96 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// allPages returns the merged pages of a listing.
+func allPages(m *messages.List, list func(*messages.List) (*messages.ListReply, error)) (*messages.ListReply, error) {
+	for all := new(messages.ListReply); ; {
+		page, err := list(proto.CloneOf(m))
+		if err != nil {
+			return nil, err
+		}
+		proto.Merge(all, page)
+		if m.After = page.Next; m.After == "" {
+			return all, nil
+		}
+	}
+}
+
+func (k *fileSaver) listAll(m *messages.List) *messages.ListReply {
+	all, _ := allPages(m, func(m *messages.List) (*messages.ListReply, error) { return k.cat.Page(m), nil })
+	return all
+}
+
+func (r *redoing) listAll(ctx context.Context, m *messages.List) (*messages.ListReply, error) {
+	m.Header = &messages.Header{CheckedOnly: true}
+	return allPages(m, func(m *messages.List) (*messages.ListReply, error) { return r.cluster.List(ctx, m) })
+}
+
+// buckets keeps the buckets of a tenant.
+func (k *fileSaver) buckets(tenant string) {
+	for _, b := range k.listAll(&messages.List{Of: messages.List_BUCKETS, Tenant: tenant}).Buckets {
+		if !k.unsure || b.Row.Version > k.part.Committed {
+			k.part.Buckets = append(k.part.Buckets, b)
+		}
+	}
+}
+
+// storeBuckets replays the creations and changes of buckets. It must precede all deletions (Gap.RemovedAt).
+func (r *redoing) storeBuckets(ctx context.Context) error {
+	for _, kept := range r.part.Buckets {
+		if kept.Row.Version < min(r.gap.Common, r.gap.From) {
+			continue
+		}
+		found, err := r.listAll(ctx, &messages.List{Of: messages.List_BUCKETS, Tenant: kept.Tenant, Prefix: kept.Name})
+		if err != nil {
+			return err
+		}
+		now := found.Bucket(kept.Name)
+		row := proto.CloneOf(kept.Row)
+		row.Version = now.GetVersion()
+		switch {
+		case proto.Equal(row, now):
+			continue
+		case now == nil && r.gap.RemovedAt < r.gap.From,
+			now != nil && now.Version < r.gap.Common && kept.Row.Version <= r.part.Committed:
+			err := r.cluster.ChangeBucket(ctx,
+				&messages.ChangeBucket{Tenant: kept.Tenant, Name: kept.Name, Row: row, IfVersion: &row.Version})
+			if err == nil {
+				continue
+			}
+			if model.CodeOf(err) != model.CodeQuotaExceeded {
+				return err
+			}
+		}
+		r.bucketNotes = append(r.bucketNotes, fmt.Sprintf(
+			"the bucket %s of tenant %s was created or changed, which is not replayed; it had these settings: %v",
+			kept.Name, kept.Tenant, kept.Row))
+	}
+	return nil
+}
+
+// removeBuckets replays the deletions of a tenant's buckets.
+func (r *redoing) removeBuckets(ctx context.Context, tenant string) error {
+	had := map[string]bool{}
+	for _, b := range r.part.Buckets {
+		if b.Tenant == tenant {
+			had[b.Name] = true
+		}
+	}
+	found, err := r.listAll(ctx, &messages.List{Of: messages.List_BUCKETS, Tenant: tenant})
+	for _, b := range found.GetBuckets() {
+		if err == nil && !had[b.Name] && b.Row.Version < r.gap.Common {
+			err = r.cluster.ChangeBucket(ctx,
+				&messages.ChangeBucket{Tenant: tenant, Name: b.Name, IfVersion: &b.Row.Version})
+		}
+	}
+	return err
+}
