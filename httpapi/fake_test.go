@@ -14,12 +14,14 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/fixtures"
 	"tiercel/httpapi/parse"
+	"tiercel/internal/multipart/multiparttest"
 	"tiercel/messages"
 )
 
 // fakeGateway keeps files in a map and honours conditions as apply would. Its
 // hooks let a test put an error or an observer into any call.
 type fakeGateway struct {
+	multiparttest.Uploads
 	mu           sync.Mutex
 	files        map[string]*fakeFile // tenant\x00path
 	contents     map[uint64][]byte    // by volume: one per version
@@ -119,6 +121,9 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 		f.row.Manifest, f.row.ManifestExtents = g.version, uint64(len(f.extents))
 	} else {
 		f.row.Extents = f.extents
+	}
+	if req.Part != nil {
+		return g.PutPart(req, f.row)
 	}
 	g.files[req.Tenant+"\x00"+req.Path] = f
 	return &messages.PutReply{Result: &messages.CommandResult{Version: g.version, Created: old == nil}, Row: f.row,
@@ -241,6 +246,9 @@ func (g *fakeGateway) Delete(
 }
 
 func (g *fakeGateway) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.Upload != nil {
+		return g.ListUploads(req)
+	}
 	if g.onList != nil {
 		return g.onList(req)
 	}

@@ -28,7 +28,7 @@ func TestRecordsDir_CannotBeChanged(t *testing.T) {
 		{"POST", "/retier", `{"prefix":"/.s3/","tier":3}`},
 	} {
 		r := w.do(c[0], base+c[1], strings.NewReader(c[2]), "Content-Type: application/json")
-		assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "S3 client", c)
+		assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "is reserved", c)
 	}
 	assert.Equal(t, "record", string(w.get("/.s3/buckets/b").body))
 }

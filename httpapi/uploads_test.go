@@ -12,7 +12,6 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/httpapi/request"
-	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -23,7 +22,13 @@ const uploadsURL = "http://tiercel" + request.BasePath + "/uploads"
 // Compose refuses the last part as lost, as the catalog words it.
 func (g *fakeGateway) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
 	return nil, model.Errorf(model.CodeUnavailable, "compose", "lost").
-		With(model.DetailReason, "upload_lost").With("volume", "of "+m.Directory+"/"+m.Parts[len(m.Parts)-1].Name)
+		With(model.DetailReason, "upload_lost").With("part", m.Parts[len(m.Parts)-1].Name)
+}
+
+func (*fakeGateway) PartExtents(
+	_ context.Context, _ string, _ *messages.MultipartRef, row *messages.FileRow,
+) ([]*messages.Extent, error) {
+	return row.Extents, nil
 }
 
 // resume begins or resumes the upload of the tests, and sends parts of one byte.
@@ -50,8 +55,7 @@ func TestUpload_InheritsNothingFromAnExpiredOneWithItsKey(t *testing.T) {
 	w := inMemory(t, Config{})
 	old := w.resume("1")
 	name, _, _ := strings.Cut(old.UploadID, "-")
-	_, err := w.gw.Delete(t.Context(), model.DefaultTenant, model.UploadsDir+name, nil) // the record expires first
-	require.NoError(t, err)
+	require.NoError(t, w.gw.EndUpload(model.DefaultTenant, &messages.MultipartRef{Name: name}))
 	assert.Empty(t, w.resume().Parts, "parts of the expired upload")
 	wantError(t, w.do("PUT", uploadsURL+"/"+old.UploadID+"?part=2", strings.NewReader("x")), 404, "not_found")
 }
@@ -78,9 +82,9 @@ func TestUpload_RefusesWhatItWouldIgnore(t *testing.T) {
 func TestUpload_PartsHaveItsTierAndEndWithIt(t *testing.T) {
 	w := inMemory(t, Config{})
 	w.resume("1")
-	record, part := w.gw.puts[0], w.gw.puts[1]
+	part := w.gw.puts[0]
 	assert.Equal(t, model.TierRebuildable, part.Placed, "the tier of a part")
-	assert.Equal(t, record.Path, part.Source)
+	assert.NotZero(t, part.Part.UploadID)
 }
 
 func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
@@ -91,44 +95,5 @@ func TestUpload_IsNotCompletedWithAGapOrOtherContent(t *testing.T) {
 	} {
 		assert.Contains(t,
 			string(w.do("POST", at, strings.NewReader(`{"path":"/a","size_bytes":`+rest+`}`)).body), want)
-	}
-}
-
-// afterEach is a store that calls a function after each listing and deletion.
-type afterEach struct {
-	multipart.Store
-	then func()
-}
-
-func (s afterEach) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	defer s.then()
-	return s.Store.List(ctx, req)
-}
-
-func (s afterEach) Delete(
-	ctx context.Context, tenant, path string, cond *messages.Conditions,
-) (*messages.CommandResult, error) {
-	defer s.then()
-	return s.Store.Delete(ctx, tenant, path, cond)
-}
-
-func TestUpload_KeepsItsPartsWhileAnEarlierOneWithItsKeyIsRemoved(t *testing.T) {
-	for begins := range 3 { // after this many calls of the abort
-		w := inMemory(t, Config{})
-		name, _, _ := strings.Cut(w.resume("1", "2").UploadID, "-")
-		old := multipart.Upload{Store: w.gw, Tenant: model.DefaultTenant, Name: name}
-		require.NoError(t, old.Find(t.Context()))
-		steps := 0
-		old.Store = afterEach{w.gw, func() {
-			if steps == begins {
-				w.resume("1")
-			}
-			steps++
-		}}
-		old.Go = func(f func()) func() { return f }
-		require.NoError(t, old.Abort(t.Context()))
-		assert.Len(t, w.resume().Parts, 1, "the acknowledged part, sent after %d calls", begins)
-		_, err := w.gw.find(model.DefaultTenant, old.PartPath(multipart.PartName(2)))
-		assert.Error(t, err, "the part of the earlier upload")
 	}
 }

@@ -777,6 +777,7 @@ type LostPart struct {
 	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file that was there, ascending
 	Away          []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`               // committed in that part; their content is not on this node
 	Unsure        []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`           // removed by entries that are not known to be committed
+	Uploads       []*LostUpload          `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`        // all as of committed, and again as of the end of the log
 	Buckets       []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`        // all as of committed, then those that later entries have changed
 	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
 	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
@@ -856,6 +857,13 @@ func (x *LostPart) GetUnsure() []*LostFile {
 	return nil
 }
 
+func (x *LostPart) GetUploads() []*LostUpload {
+	if x != nil {
+		return x.Uploads
+	}
+	return nil
+}
+
 func (x *LostPart) GetBuckets() []*NamedBucket {
 	if x != nil {
 		return x.Buckets
@@ -877,6 +885,67 @@ func (x *LostPart) GetTenants() []*NamedTenant {
 	return nil
 }
 
+// parts are those of the lost part of the log, with all their extents.
+type LostUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Upload        *ListedUpload          `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Parts         []*LostFile            `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LostUpload) Reset() {
+	*x = LostUpload{}
+	mi := &file_messages_archive_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LostUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LostUpload) ProtoMessage() {}
+
+func (x *LostUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_archive_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LostUpload.ProtoReflect.Descriptor instead.
+func (*LostUpload) Descriptor() ([]byte, []int) {
+	return file_messages_archive_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *LostUpload) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *LostUpload) GetUpload() *ListedUpload {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
+func (x *LostUpload) GetParts() []*LostFile {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
 type LostFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -888,7 +957,7 @@ type LostFile struct {
 
 func (x *LostFile) Reset() {
 	*x = LostFile{}
-	mi := &file_messages_archive_proto_msgTypes[12]
+	mi := &file_messages_archive_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +969,7 @@ func (x *LostFile) String() string {
 func (*LostFile) ProtoMessage() {}
 
 func (x *LostFile) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_archive_proto_msgTypes[12]
+	mi := &file_messages_archive_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +982,7 @@ func (x *LostFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostFile.ProtoReflect.Descriptor instead.
 func (*LostFile) Descriptor() ([]byte, []int) {
-	return file_messages_archive_proto_rawDescGZIP(), []int{12}
+	return file_messages_archive_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LostFile) GetTenant() string {
@@ -1005,17 +1074,23 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xdc\x02\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\x8e\x03\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +
 	"\acluster\x18\x03 \x01(\v2\x16.tiercel.v1.ClusterRowR\acluster\x12\x14\n" +
 	"\x05paths\x18\x04 \x03(\x06R\x05paths\x12(\n" +
 	"\x04away\x18\x05 \x03(\v2\x14.tiercel.v1.LostFileR\x04away\x12,\n" +
-	"\x06unsure\x18\x06 \x03(\v2\x14.tiercel.v1.LostFileR\x06unsure\x121\n" +
+	"\x06unsure\x18\x06 \x03(\v2\x14.tiercel.v1.LostFileR\x06unsure\x120\n" +
+	"\auploads\x18G \x03(\v2\x16.tiercel.v1.LostUploadR\auploads\x121\n" +
 	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x12\x18\n" +
 	"\avolumes\x18\a \x03(\x04R\avolumes\x121\n" +
-	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"]\n" +
+	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"\x82\x01\n" +
+	"\n" +
+	"LostUpload\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
+	"\x06upload\x18\x02 \x01(\v2\x18.tiercel.v1.ListedUploadR\x06upload\x12*\n" +
+	"\x05parts\x18\x03 \x03(\v2\x14.tiercel.v1.LostFileR\x05parts\"]\n" +
 	"\bLostFile\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12%\n" +
@@ -1033,7 +1108,7 @@ func file_messages_archive_proto_rawDescGZIP() []byte {
 	return file_messages_archive_proto_rawDescData
 }
 
-var file_messages_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_messages_archive_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_messages_archive_proto_goTypes = []any{
 	(*JournalSegment)(nil),       // 0: tiercel.v1.JournalSegment
 	(*ReadLog)(nil),              // 1: tiercel.v1.ReadLog
@@ -1047,44 +1122,49 @@ var file_messages_archive_proto_goTypes = []any{
 	(*DescribeArchive)(nil),      // 9: tiercel.v1.DescribeArchive
 	(*DescribeArchiveReply)(nil), // 10: tiercel.v1.DescribeArchiveReply
 	(*LostPart)(nil),             // 11: tiercel.v1.LostPart
-	(*LostFile)(nil),             // 12: tiercel.v1.LostFile
-	(*LogEntry)(nil),             // 13: tiercel.v1.LogEntry
-	(*Header)(nil),               // 14: tiercel.v1.Header
-	(*Error)(nil),                // 15: tiercel.v1.Error
-	(*BackupPin)(nil),            // 16: tiercel.v1.BackupPin
-	(*ClusterRow)(nil),           // 17: tiercel.v1.ClusterRow
-	(*NamedBucket)(nil),          // 18: tiercel.v1.NamedBucket
-	(*NamedTenant)(nil),          // 19: tiercel.v1.NamedTenant
-	(*FileRow)(nil),              // 20: tiercel.v1.FileRow
+	(*LostUpload)(nil),           // 12: tiercel.v1.LostUpload
+	(*LostFile)(nil),             // 13: tiercel.v1.LostFile
+	(*LogEntry)(nil),             // 14: tiercel.v1.LogEntry
+	(*Header)(nil),               // 15: tiercel.v1.Header
+	(*Error)(nil),                // 16: tiercel.v1.Error
+	(*BackupPin)(nil),            // 17: tiercel.v1.BackupPin
+	(*ClusterRow)(nil),           // 18: tiercel.v1.ClusterRow
+	(*NamedBucket)(nil),          // 19: tiercel.v1.NamedBucket
+	(*NamedTenant)(nil),          // 20: tiercel.v1.NamedTenant
+	(*ListedUpload)(nil),         // 21: tiercel.v1.ListedUpload
+	(*FileRow)(nil),              // 22: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
-	13, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
-	14, // 1: tiercel.v1.ReadLog.header:type_name -> tiercel.v1.Header
-	14, // 2: tiercel.v1.ReadLogReply.header:type_name -> tiercel.v1.Header
-	15, // 3: tiercel.v1.ReadLogReply.error:type_name -> tiercel.v1.Error
-	13, // 4: tiercel.v1.ReadLogReply.entries:type_name -> tiercel.v1.LogEntry
-	14, // 5: tiercel.v1.WantSnapshot.header:type_name -> tiercel.v1.Header
-	14, // 6: tiercel.v1.PrepareBackup.header:type_name -> tiercel.v1.Header
-	14, // 7: tiercel.v1.PrepareBackupReply.header:type_name -> tiercel.v1.Header
-	15, // 8: tiercel.v1.PrepareBackupReply.error:type_name -> tiercel.v1.Error
-	16, // 9: tiercel.v1.PrepareBackupReply.pin:type_name -> tiercel.v1.BackupPin
-	14, // 10: tiercel.v1.ReleaseBackup.header:type_name -> tiercel.v1.Header
-	14, // 11: tiercel.v1.ReleaseBackupReply.header:type_name -> tiercel.v1.Header
-	15, // 12: tiercel.v1.ReleaseBackupReply.error:type_name -> tiercel.v1.Error
-	14, // 13: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
-	14, // 14: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
-	15, // 15: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
-	17, // 16: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
-	12, // 17: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
-	12, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
-	18, // 19: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
-	19, // 20: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	20, // 21: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	14, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
+	15, // 1: tiercel.v1.ReadLog.header:type_name -> tiercel.v1.Header
+	15, // 2: tiercel.v1.ReadLogReply.header:type_name -> tiercel.v1.Header
+	16, // 3: tiercel.v1.ReadLogReply.error:type_name -> tiercel.v1.Error
+	14, // 4: tiercel.v1.ReadLogReply.entries:type_name -> tiercel.v1.LogEntry
+	15, // 5: tiercel.v1.WantSnapshot.header:type_name -> tiercel.v1.Header
+	15, // 6: tiercel.v1.PrepareBackup.header:type_name -> tiercel.v1.Header
+	15, // 7: tiercel.v1.PrepareBackupReply.header:type_name -> tiercel.v1.Header
+	16, // 8: tiercel.v1.PrepareBackupReply.error:type_name -> tiercel.v1.Error
+	17, // 9: tiercel.v1.PrepareBackupReply.pin:type_name -> tiercel.v1.BackupPin
+	15, // 10: tiercel.v1.ReleaseBackup.header:type_name -> tiercel.v1.Header
+	15, // 11: tiercel.v1.ReleaseBackupReply.header:type_name -> tiercel.v1.Header
+	16, // 12: tiercel.v1.ReleaseBackupReply.error:type_name -> tiercel.v1.Error
+	15, // 13: tiercel.v1.DescribeArchive.header:type_name -> tiercel.v1.Header
+	15, // 14: tiercel.v1.DescribeArchiveReply.header:type_name -> tiercel.v1.Header
+	16, // 15: tiercel.v1.DescribeArchiveReply.error:type_name -> tiercel.v1.Error
+	18, // 16: tiercel.v1.LostPart.cluster:type_name -> tiercel.v1.ClusterRow
+	13, // 17: tiercel.v1.LostPart.away:type_name -> tiercel.v1.LostFile
+	13, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
+	12, // 19: tiercel.v1.LostPart.uploads:type_name -> tiercel.v1.LostUpload
+	19, // 20: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
+	20, // 21: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	21, // 22: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
+	13, // 23: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
+	22, // 24: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }
@@ -1103,7 +1183,7 @@ func file_messages_archive_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_archive_proto_rawDesc), len(file_messages_archive_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -84,6 +84,8 @@ const (
 	List_MOMENT        List_Of = 2  // the versions that were current at at_unix_us
 	List_RULES         List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
 	List_BUCKETS       List_Of = 70 // no files, but the buckets whose names have the prefix
+	List_UPLOADS       List_Of = 71 // no files, but the uploads of upload.bucket, or without `upload` all
+	List_PARTS         List_Of = 72 // the parts of `upload`, with their names as paths
 	List_LIFECYCLE     List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
 	List_EFFECT        List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
 	List_DUE_MOVES     List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
@@ -101,6 +103,8 @@ var (
 		2:  "MOMENT",
 		3:  "RULES",
 		70: "BUCKETS",
+		71: "UPLOADS",
+		72: "PARTS",
 		4:  "LIFECYCLE",
 		5:  "EFFECT",
 		6:  "DUE_MOVES",
@@ -115,6 +119,8 @@ var (
 		"MOMENT":        2,
 		"RULES":         3,
 		"BUCKETS":       70,
+		"UPLOADS":       71,
+		"PARTS":         72,
 		"LIFECYCLE":     4,
 		"EFFECT":        5,
 		"DUE_MOVES":     6,
@@ -454,6 +460,7 @@ type ReadManifest struct {
 	Path          string                 `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
 	Version       uint64                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
 	First         uint64                 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`                            // in place of the file at path
 	VersionId     uint64                 `protobuf:"varint,6,opt,name=version_id,json=versionId,proto3" json:"version_id,omitempty"` // as in ChangeVersion
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -522,6 +529,13 @@ func (x *ReadManifest) GetFirst() uint64 {
 		return x.First
 	}
 	return 0
+}
+
+func (x *ReadManifest) GetPart() *MultipartRef {
+	if x != nil {
+		return x.Part
+	}
+	return nil
 }
 
 func (x *ReadManifest) GetVersionId() uint64 {
@@ -632,6 +646,7 @@ type List struct {
 	Limit     uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	After     string                 `protobuf:"bytes,6,opt,name=after,proto3" json:"after,omitempty"` // exclusive
 	Of        List_Of                `protobuf:"varint,7,opt,name=of,proto3,enum=tiercel.v1.List_Of" json:"of,omitempty"`
+	Upload    *MultipartRef          `protobuf:"bytes,70,opt,name=upload,proto3" json:"upload,omitempty"`
 	// The page begins with the versions of `after` whose id is lower, even inside of a group. 0: after the path, or after
 	// its group if it has one.
 	AfterVersion     uint64        `protobuf:"varint,8,opt,name=after_version,json=afterVersion,proto3" json:"after_version,omitempty"`
@@ -724,6 +739,13 @@ func (x *List) GetOf() List_Of {
 	return List_FILES
 }
 
+func (x *List) GetUpload() *MultipartRef {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
 func (x *List) GetAfterVersion() uint64 {
 	if x != nil {
 		return x.AfterVersion
@@ -786,6 +808,7 @@ type ListReply struct {
 	// the whole stamp with the sign bit set, because a clock can show a time twice.
 	AtUnixUs      int64            `protobuf:"varint,8,opt,name=at_unix_us,json=atUnixUs,proto3" json:"at_unix_us,omitempty"`
 	Buckets       []*NamedBucket   `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`
+	Uploads       []*ListedUpload  `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`
 	Rules         []*VersioningRow `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	Lifecycle     []*LifecycleRule `protobuf:"bytes,10,rep,name=lifecycle,proto3" json:"lifecycle,omitempty"`
 	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
@@ -884,6 +907,13 @@ func (x *ListReply) GetAtUnixUs() int64 {
 func (x *ListReply) GetBuckets() []*NamedBucket {
 	if x != nil {
 		return x.Buckets
+	}
+	return nil
+}
+
+func (x *ListReply) GetUploads() []*ListedUpload {
+	if x != nil {
+		return x.Uploads
 	}
 	return nil
 }
@@ -1946,6 +1976,7 @@ type QuotaQuestion struct {
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	Tier          uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2006,6 +2037,13 @@ func (x *QuotaQuestion) GetBytes() uint64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *QuotaQuestion) GetPart() *MultipartRef {
+	if x != nil {
+		return x.Part
+	}
+	return nil
 }
 
 type QuotaStandReply struct {
@@ -4926,13 +4964,14 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x12\n" +
 	"\x04rack\x18\x03 \x01(\tR\x04rack\x12\x0e\n" +
-	"\x02dc\x18\x04 \x01(\tR\x02dc\"\xb5\x01\n" +
+	"\x02dc\x18\x04 \x01(\tR\x02dc\"\xe3\x01\n" +
 	"\fReadManifest\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\x04R\aversion\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x1d\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\x12,\n" +
+	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x1d\n" +
 	"\n" +
 	"version_id\x18\x06 \x01(\x04R\tversionId\"\xb1\x02\n" +
 	"\x11ReadManifestReply\x12*\n" +
@@ -4942,7 +4981,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xff\x04\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xc9\x05\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4950,7 +4989,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tdelimiter\x18\x04 \x01(\tR\tdelimiter\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x14\n" +
 	"\x05after\x18\x06 \x01(\tR\x05after\x12#\n" +
-	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x12#\n" +
+	"\x02of\x18\a \x01(\x0e2\x13.tiercel.v1.List.OfR\x02of\x120\n" +
+	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12#\n" +
 	"\rafter_version\x18\b \x01(\x04R\fafterVersion\x12\x1c\n" +
 	"\n" +
 	"at_unix_us\x18\t \x01(\x03R\batUnixUs\x12\x19\n" +
@@ -4959,14 +4999,16 @@ const file_messages_catalog_proto_rawDesc = "" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xa7\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xbf\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
 	"\n" +
 	"\x06MOMENT\x10\x02\x12\t\n" +
 	"\x05RULES\x10\x03\x12\v\n" +
-	"\aBUCKETS\x10F\x12\r\n" +
+	"\aBUCKETS\x10F\x12\v\n" +
+	"\aUPLOADS\x10G\x12\t\n" +
+	"\x05PARTS\x10H\x12\r\n" +
 	"\tLIFECYCLE\x10\x04\x12\n" +
 	"\n" +
 	"\x06EFFECT\x10\x05\x12\r\n" +
@@ -4974,7 +5016,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\bSTAGINGS\x10P\x12\f\n" +
 	"\bRELEASES\x10\a\x12\v\n" +
 	"\aRELEASE\x10\b\x12\x11\n" +
-	"\rRELEASE_FILES\x10\t\"\xcb\x04\n" +
+	"\rRELEASE_FILES\x10\t\"\xff\x04\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -4985,7 +5027,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\fnext_version\x18\a \x01(\x04R\vnextVersion\x12\x1c\n" +
 	"\n" +
 	"at_unix_us\x18\b \x01(\x03R\batUnixUs\x121\n" +
-	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x12/\n" +
+	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x122\n" +
+	"\auploads\x18G \x03(\v2\x18.tiercel.v1.ListedUploadR\auploads\x12/\n" +
 	"\x05rules\x18\t \x03(\v2\x19.tiercel.v1.VersioningRowR\x05rules\x127\n" +
 	"\tlifecycle\x18\n" +
 	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
@@ -5092,12 +5135,13 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06writes\x18\x02 \x03(\v2\x19.tiercel.v1.QuotaQuestionR\x06writes\x12\x10\n" +
 	"\x03all\x18\x03 \x01(\bR\x03all\x12\x1a\n" +
 	"\bsessions\x18\x04 \x03(\x04R\bsessions\x12\x18\n" +
-	"\auploads\x18\x05 \x03(\x04R\auploads\"e\n" +
+	"\auploads\x18\x05 \x03(\x04R\auploads\"\x93\x01\n" +
 	"\rQuotaQuestion\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04tier\x18\x03 \x01(\rR\x04tier\x12\x14\n" +
-	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\"\xbd\x02\n" +
+	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12,\n" +
+	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\"\xbd\x02\n" +
 	"\x0fQuotaStandReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12/\n" +
@@ -5395,32 +5439,34 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*Error)(nil),                // 61: tiercel.v1.Error
 	(*FileRow)(nil),              // 62: tiercel.v1.FileRow
 	(*VolumeRow)(nil),            // 63: tiercel.v1.VolumeRow
-	(*Extent)(nil),               // 64: tiercel.v1.Extent
-	(*SetLifecycle)(nil),         // 65: tiercel.v1.SetLifecycle
-	(*NamedBucket)(nil),          // 66: tiercel.v1.NamedBucket
-	(*VersioningRow)(nil),        // 67: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 68: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 69: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 70: tiercel.v1.DueMove
-	(*Release)(nil),              // 71: tiercel.v1.Release
-	(*LinkRef)(nil),              // 72: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 73: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 74: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 75: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),           // 76: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 77: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 78: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 79: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 80: tiercel.v1.Warning
-	(*EventPage)(nil),            // 81: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 82: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 83: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 84: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 85: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 86: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 87: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 88: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 89: tiercel.v1.ReaderPin
+	(*MultipartRef)(nil),         // 64: tiercel.v1.MultipartRef
+	(*Extent)(nil),               // 65: tiercel.v1.Extent
+	(*SetLifecycle)(nil),         // 66: tiercel.v1.SetLifecycle
+	(*NamedBucket)(nil),          // 67: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),         // 68: tiercel.v1.ListedUpload
+	(*VersioningRow)(nil),        // 69: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),        // 70: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),      // 71: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),              // 72: tiercel.v1.DueMove
+	(*Release)(nil),              // 73: tiercel.v1.Release
+	(*LinkRef)(nil),              // 74: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 75: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 76: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 77: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),           // 78: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 79: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 80: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 81: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 82: tiercel.v1.Warning
+	(*EventPage)(nil),            // 83: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 84: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 85: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 86: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 87: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 88: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 89: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 90: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 91: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5430,129 +5476,133 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	63,  // 4: tiercel.v1.StatReply.volumes:type_name -> tiercel.v1.VolumeRow
 	4,   // 5: tiercel.v1.StatReply.locations:type_name -> tiercel.v1.NodeLocation
 	60,  // 6: tiercel.v1.ReadManifest.header:type_name -> tiercel.v1.Header
-	60,  // 7: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
-	61,  // 8: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
-	64,  // 9: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
-	63,  // 10: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 11: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 12: tiercel.v1.List.header:type_name -> tiercel.v1.Header
-	1,   // 13: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
-	65,  // 14: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	60,  // 15: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	61,  // 16: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	9,   // 17: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	66,  // 18: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
-	67,  // 19: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	68,  // 20: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	69,  // 21: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	70,  // 22: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	71,  // 23: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	62,  // 24: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60,  // 25: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	72,  // 26: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	73,  // 27: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 28: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 29: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	74,  // 30: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 31: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 32: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 33: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	13,  // 34: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	75,  // 35: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	14,  // 36: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	14,  // 37: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	59,  // 38: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	60,  // 39: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 40: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	76,  // 41: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	77,  // 42: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 43: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	78,  // 44: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	79,  // 45: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	80,  // 46: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	81,  // 47: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	82,  // 48: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	18,  // 49: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	16,  // 50: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	15,  // 51: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	83,  // 52: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	84,  // 53: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	85,  // 54: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	86,  // 55: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 56: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	21,  // 57: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	60,  // 58: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 59: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	23,  // 60: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	24,  // 61: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 62: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 63: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 64: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	27,  // 65: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	77,  // 66: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 67: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 68: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 69: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	19,  // 70: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	31,  // 71: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	87,  // 72: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	88,  // 73: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	87,  // 74: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 75: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 76: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 77: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 78: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 79: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 80: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 81: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	48,  // 82: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	76,  // 83: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 84: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 85: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 86: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	12,  // 87: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	51,  // 88: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	54,  // 89: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	20,  // 90: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	25,  // 91: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	28,  // 92: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	56,  // 93: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	10,  // 94: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	60,  // 95: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	50,  // 96: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 97: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 98: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 99: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	17,  // 100: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	52,  // 101: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	55,  // 102: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	22,  // 103: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	26,  // 104: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	29,  // 105: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	57,  // 106: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	11,  // 107: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	60,  // 108: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 109: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 110: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	53,  // 111: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	64,  // 112: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 113: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	89,  // 114: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 115: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 116: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 117: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 118: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 119: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 120: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 121: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	58,  // 122: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 123: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 124: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	125, // [125:125] is the sub-list for method output_type
-	125, // [125:125] is the sub-list for method input_type
-	125, // [125:125] is the sub-list for extension type_name
-	125, // [125:125] is the sub-list for extension extendee
-	0,   // [0:125] is the sub-list for field type_name
+	64,  // 7: tiercel.v1.ReadManifest.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 8: tiercel.v1.ReadManifestReply.header:type_name -> tiercel.v1.Header
+	61,  // 9: tiercel.v1.ReadManifestReply.error:type_name -> tiercel.v1.Error
+	65,  // 10: tiercel.v1.ReadManifestReply.extents:type_name -> tiercel.v1.Extent
+	63,  // 11: tiercel.v1.ReadManifestReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 12: tiercel.v1.ReadManifestReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 13: tiercel.v1.List.header:type_name -> tiercel.v1.Header
+	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
+	64,  // 15: tiercel.v1.List.upload:type_name -> tiercel.v1.MultipartRef
+	66,  // 16: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	60,  // 17: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	61,  // 18: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	9,   // 19: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	67,  // 20: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
+	68,  // 21: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
+	69,  // 22: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	70,  // 23: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	71,  // 24: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	72,  // 25: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	73,  // 26: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	62,  // 27: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60,  // 28: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	74,  // 29: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	75,  // 30: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 31: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 32: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	76,  // 33: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 34: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 35: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 36: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	13,  // 37: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	77,  // 38: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	14,  // 39: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	14,  // 40: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	59,  // 41: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	60,  // 42: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 43: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	78,  // 44: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	79,  // 45: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 46: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	80,  // 47: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	81,  // 48: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	82,  // 49: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	83,  // 50: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	84,  // 51: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	18,  // 52: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	16,  // 53: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	15,  // 54: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	85,  // 55: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	86,  // 56: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	87,  // 57: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	88,  // 58: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 59: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	21,  // 60: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	64,  // 61: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 62: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 63: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	23,  // 64: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	24,  // 65: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 66: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 67: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 68: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	27,  // 69: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	79,  // 70: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 71: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 72: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 73: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	19,  // 74: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	31,  // 75: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	89,  // 76: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	90,  // 77: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	89,  // 78: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 79: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 80: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 81: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 82: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 83: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 84: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 85: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	48,  // 86: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	78,  // 87: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 88: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 89: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 90: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	12,  // 91: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	51,  // 92: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	54,  // 93: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	20,  // 94: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	25,  // 95: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	28,  // 96: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	56,  // 97: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	10,  // 98: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	60,  // 99: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	50,  // 100: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 101: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 102: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 103: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	17,  // 104: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	52,  // 105: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	55,  // 106: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	22,  // 107: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	26,  // 108: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	29,  // 109: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	57,  // 110: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	11,  // 111: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	60,  // 112: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 113: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 114: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	53,  // 115: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	65,  // 116: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 117: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	91,  // 118: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 119: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 120: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 121: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 122: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 123: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 124: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 125: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	58,  // 126: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 127: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 128: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	129, // [129:129] is the sub-list for method output_type
+	129, // [129:129] is the sub-list for method input_type
+	129, // [129:129] is the sub-list for extension type_name
+	129, // [129:129] is the sub-list for extension extendee
+	0,   // [0:129] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }

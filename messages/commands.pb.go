@@ -24,6 +24,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ChangeMultipart_Action int32
+
+const (
+	ChangeMultipart_ACTION_UNSPECIFIED ChangeMultipart_Action = 0
+	ChangeMultipart_BEGIN              ChangeMultipart_Action = 1
+	ChangeMultipart_ABORT              ChangeMultipart_Action = 2
+	ChangeMultipart_REMOVE_PARTS       ChangeMultipart_Action = 3
+	ChangeMultipart_ASSEMBLE           ChangeMultipart_Action = 4 // one step that prepares a ComposeFile; the result's id is 1 if more are needed
+)
+
+// Enum value maps for ChangeMultipart_Action.
+var (
+	ChangeMultipart_Action_name = map[int32]string{
+		0: "ACTION_UNSPECIFIED",
+		1: "BEGIN",
+		2: "ABORT",
+		3: "REMOVE_PARTS",
+		4: "ASSEMBLE",
+	}
+	ChangeMultipart_Action_value = map[string]int32{
+		"ACTION_UNSPECIFIED": 0,
+		"BEGIN":              1,
+		"ABORT":              2,
+		"REMOVE_PARTS":       3,
+		"ASSEMBLE":           4,
+	}
+)
+
+func (x ChangeMultipart_Action) Enum() *ChangeMultipart_Action {
+	p := new(ChangeMultipart_Action)
+	*p = x
+	return p
+}
+
+func (x ChangeMultipart_Action) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeMultipart_Action) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_commands_proto_enumTypes[0].Descriptor()
+}
+
+func (ChangeMultipart_Action) Type() protoreflect.EnumType {
+	return &file_messages_commands_proto_enumTypes[0]
+}
+
+func (x ChangeMultipart_Action) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeMultipart_Action.Descriptor instead.
+func (ChangeMultipart_Action) EnumDescriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{11, 0}
+}
+
 type ChangeVersion_Action int32
 
 const (
@@ -69,11 +124,11 @@ func (x ChangeVersion_Action) String() string {
 }
 
 func (ChangeVersion_Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_commands_proto_enumTypes[0].Descriptor()
+	return file_messages_commands_proto_enumTypes[1].Descriptor()
 }
 
 func (ChangeVersion_Action) Type() protoreflect.EnumType {
-	return &file_messages_commands_proto_enumTypes[0]
+	return &file_messages_commands_proto_enumTypes[1]
 }
 
 func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
@@ -82,7 +137,7 @@ func (x ChangeVersion_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeVersion_Action.Descriptor instead.
 func (ChangeVersion_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
 }
 
 type Command struct {
@@ -144,6 +199,7 @@ type Command struct {
 	//	*Command_RaiseVersion
 	//	*Command_ComposeFile
 	//	*Command_ChangeBucket
+	//	*Command_ChangeMultipart
 	//	*Command_SetVersioning
 	//	*Command_ChangeVersion
 	//	*Command_Expire
@@ -646,6 +702,15 @@ func (x *Command) GetChangeBucket() *ChangeBucket {
 	return nil
 }
 
+func (x *Command) GetChangeMultipart() *ChangeMultipart {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ChangeMultipart); ok {
+			return x.ChangeMultipart
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetSetVersioning() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_SetVersioning); ok {
@@ -926,6 +991,10 @@ type Command_ChangeBucket struct {
 	ChangeBucket *ChangeBucket `protobuf:"bytes,170,opt,name=change_bucket,json=changeBucket,proto3,oneof"`
 }
 
+type Command_ChangeMultipart struct {
+	ChangeMultipart *ChangeMultipart `protobuf:"bytes,171,opt,name=change_multipart,json=changeMultipart,proto3,oneof"`
+}
+
 type Command_SetVersioning struct {
 	SetVersioning *SetVersioning `protobuf:"bytes,71,opt,name=set_versioning,json=setVersioning,proto3,oneof"`
 }
@@ -1057,6 +1126,8 @@ func (*Command_RaiseVersion) isCommand_Kind() {}
 func (*Command_ComposeFile) isCommand_Kind() {}
 
 func (*Command_ChangeBucket) isCommand_Kind() {}
+
+func (*Command_ChangeMultipart) isCommand_Kind() {}
 
 func (*Command_SetVersioning) isCommand_Kind() {}
 
@@ -1343,6 +1414,7 @@ func (x *Conditions) GetByRule() bool {
 
 type FileAttributes struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
+	Part           *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"` // the content becomes this part; path only labels its records
 	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Path           string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	Tier           uint32                 `protobuf:"varint,3,opt,name=tier,proto3" json:"tier,omitempty"` // of the volumes that hold the bytes
@@ -1393,6 +1465,13 @@ func (x *FileAttributes) ProtoReflect() protoreflect.Message {
 // Deprecated: Use FileAttributes.ProtoReflect.Descriptor instead.
 func (*FileAttributes) Descriptor() ([]byte, []int) {
 	return file_messages_commands_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FileAttributes) GetPart() *MultipartRef {
+	if x != nil {
+		return x.Part
+	}
+	return nil
 }
 
 func (x *FileAttributes) GetTenant() string {
@@ -1826,14 +1905,15 @@ func (x *MoveFile) GetOverwrite() bool {
 	return false
 }
 
-// Concatenates files of one tenant into a new file without copying content, and removes the parts. One part may be the
-// file itself, which is a way to change its attributes. If the source in the conditions is the record of a multipart
-// upload, that is removed too.
+// Makes a file of the parts of an upload without copying content, and ends the upload. If file.part is set, it replaces
+// the parts by that one instead.
 type ComposeFile struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
-	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
-	Parts         []*ComposePart         `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	File   *FileAttributes        `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	Upload *MultipartRef          `protobuf:"bytes,70,opt,name=upload,proto3" json:"upload,omitempty"`
+	Parts  []*ComposePart         `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
+	// Without an upload: the file must be at this version, and gets other attributes.
+	OwnVersion    uint64 `protobuf:"varint,71,opt,name=own_version,json=ownVersion,proto3" json:"own_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1875,11 +1955,11 @@ func (x *ComposeFile) GetFile() *FileAttributes {
 	return nil
 }
 
-func (x *ComposeFile) GetDirectory() string {
+func (x *ComposeFile) GetUpload() *MultipartRef {
 	if x != nil {
-		return x.Directory
+		return x.Upload
 	}
-	return ""
+	return nil
 }
 
 func (x *ComposeFile) GetParts() []*ComposePart {
@@ -1889,7 +1969,106 @@ func (x *ComposeFile) GetParts() []*ComposePart {
 	return nil
 }
 
-// The file at directory/name, which must be at this version.
+func (x *ComposeFile) GetOwnVersion() uint64 {
+	if x != nil {
+		return x.OwnVersion
+	}
+	return 0
+}
+
+type ChangeMultipart struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Upload        *MultipartRef          `protobuf:"bytes,2,opt,name=upload,proto3" json:"upload,omitempty"`
+	Action        ChangeMultipart_Action `protobuf:"varint,3,opt,name=action,proto3,enum=tiercel.v1.ChangeMultipart_Action" json:"action,omitempty"`
+	File          *FileAttributes        `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`                                   // of BEGIN and ASSEMBLE
+	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`                                     // of BEGIN
+	NeedsBucket   bool                   `protobuf:"varint,6,opt,name=needs_bucket,json=needsBucket,proto3" json:"needs_bucket,omitempty"` // of BEGIN: the bucket must have a row; false for a plain directory
+	Parts         []*ComposePart         `protobuf:"bytes,7,rep,name=parts,proto3" json:"parts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangeMultipart) Reset() {
+	*x = ChangeMultipart{}
+	mi := &file_messages_commands_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangeMultipart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangeMultipart) ProtoMessage() {}
+
+func (x *ChangeMultipart) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_commands_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangeMultipart.ProtoReflect.Descriptor instead.
+func (*ChangeMultipart) Descriptor() ([]byte, []int) {
+	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ChangeMultipart) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ChangeMultipart) GetUpload() *MultipartRef {
+	if x != nil {
+		return x.Upload
+	}
+	return nil
+}
+
+func (x *ChangeMultipart) GetAction() ChangeMultipart_Action {
+	if x != nil {
+		return x.Action
+	}
+	return ChangeMultipart_ACTION_UNSPECIFIED
+}
+
+func (x *ChangeMultipart) GetFile() *FileAttributes {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *ChangeMultipart) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ChangeMultipart) GetNeedsBucket() bool {
+	if x != nil {
+		return x.NeedsBucket
+	}
+	return false
+}
+
+func (x *ChangeMultipart) GetParts() []*ComposePart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// A part, which must be at this version.
 type ComposePart struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1900,7 +2079,7 @@ type ComposePart struct {
 
 func (x *ComposePart) Reset() {
 	*x = ComposePart{}
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1912,7 +2091,7 @@ func (x *ComposePart) String() string {
 func (*ComposePart) ProtoMessage() {}
 
 func (x *ComposePart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[11]
+	mi := &file_messages_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1925,7 +2104,7 @@ func (x *ComposePart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComposePart.ProtoReflect.Descriptor instead.
 func (*ComposePart) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{11}
+	return file_messages_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ComposePart) GetName() string {
@@ -1942,6 +2121,7 @@ func (x *ComposePart) GetVersion() uint64 {
 	return 0
 }
 
+// A deletion first ends the bucket's uploads. If the result's id is 1, some are left, and it must be repeated.
 type ChangeBucket struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1954,7 +2134,7 @@ type ChangeBucket struct {
 
 func (x *ChangeBucket) Reset() {
 	*x = ChangeBucket{}
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1966,7 +2146,7 @@ func (x *ChangeBucket) String() string {
 func (*ChangeBucket) ProtoMessage() {}
 
 func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[12]
+	mi := &file_messages_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1979,7 +2159,7 @@ func (x *ChangeBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeBucket.ProtoReflect.Descriptor instead.
 func (*ChangeBucket) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{12}
+	return file_messages_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeBucket) GetTenant() string {
@@ -2025,7 +2205,7 @@ type SetVersioning struct {
 
 func (x *SetVersioning) Reset() {
 	*x = SetVersioning{}
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2037,7 +2217,7 @@ func (x *SetVersioning) String() string {
 func (*SetVersioning) ProtoMessage() {}
 
 func (x *SetVersioning) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[13]
+	mi := &file_messages_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2050,7 +2230,7 @@ func (x *SetVersioning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVersioning.ProtoReflect.Descriptor instead.
 func (*SetVersioning) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{13}
+	return file_messages_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SetVersioning) GetTenant() string {
@@ -2116,7 +2296,7 @@ type ChangeVersion struct {
 
 func (x *ChangeVersion) Reset() {
 	*x = ChangeVersion{}
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2128,7 +2308,7 @@ func (x *ChangeVersion) String() string {
 func (*ChangeVersion) ProtoMessage() {}
 
 func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[14]
+	mi := &file_messages_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2141,7 +2321,7 @@ func (x *ChangeVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion.ProtoReflect.Descriptor instead.
 func (*ChangeVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeVersion) GetTenant() string {
@@ -2230,7 +2410,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2422,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[15]
+	mi := &file_messages_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2435,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{15}
+	return file_messages_commands_proto_rawDescGZIP(), []int{16}
 }
 
 // Deletes the oldest files that lifecycle rules allow to evict, until about `bytes` are dead on each of these workers.
@@ -2271,7 +2451,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2463,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[16]
+	mi := &file_messages_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2476,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Evict) GetNeeds() []*Evict_Need {
@@ -2327,7 +2507,7 @@ type StageExtents struct {
 
 func (x *StageExtents) Reset() {
 	*x = StageExtents{}
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2339,7 +2519,7 @@ func (x *StageExtents) String() string {
 func (*StageExtents) ProtoMessage() {}
 
 func (x *StageExtents) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[17]
+	mi := &file_messages_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2352,7 +2532,7 @@ func (x *StageExtents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageExtents.ProtoReflect.Descriptor instead.
 func (*StageExtents) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{17}
+	return file_messages_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StageExtents) GetUpload() uint64 {
@@ -2395,7 +2575,7 @@ type AbortUpload struct {
 
 func (x *AbortUpload) Reset() {
 	*x = AbortUpload{}
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2587,7 @@ func (x *AbortUpload) String() string {
 func (*AbortUpload) ProtoMessage() {}
 
 func (x *AbortUpload) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[18]
+	mi := &file_messages_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2600,7 @@ func (x *AbortUpload) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortUpload.ProtoReflect.Descriptor instead.
 func (*AbortUpload) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{18}
+	return file_messages_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AbortUpload) GetUpload() uint64 {
@@ -2449,7 +2629,7 @@ type CreateVolume struct {
 
 func (x *CreateVolume) Reset() {
 	*x = CreateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2641,7 @@ func (x *CreateVolume) String() string {
 func (*CreateVolume) ProtoMessage() {}
 
 func (x *CreateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[19]
+	mi := &file_messages_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2654,7 @@ func (x *CreateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolume.ProtoReflect.Descriptor instead.
 func (*CreateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{19}
+	return file_messages_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CreateVolume) GetTier() uint32 {
@@ -2522,7 +2702,7 @@ type SealVolume struct {
 
 func (x *SealVolume) Reset() {
 	*x = SealVolume{}
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2534,7 +2714,7 @@ func (x *SealVolume) String() string {
 func (*SealVolume) ProtoMessage() {}
 
 func (x *SealVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[20]
+	mi := &file_messages_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2547,7 +2727,7 @@ func (x *SealVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealVolume.ProtoReflect.Descriptor instead.
 func (*SealVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{20}
+	return file_messages_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SealVolume) GetVolume() uint64 {
@@ -2609,7 +2789,7 @@ type FencedCopy struct {
 
 func (x *FencedCopy) Reset() {
 	*x = FencedCopy{}
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2801,7 @@ func (x *FencedCopy) String() string {
 func (*FencedCopy) ProtoMessage() {}
 
 func (x *FencedCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[21]
+	mi := &file_messages_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2814,7 @@ func (x *FencedCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FencedCopy.ProtoReflect.Descriptor instead.
 func (*FencedCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{21}
+	return file_messages_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *FencedCopy) GetNode() string {
@@ -2664,7 +2844,7 @@ type ReopenVolume struct {
 
 func (x *ReopenVolume) Reset() {
 	*x = ReopenVolume{}
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2676,7 +2856,7 @@ func (x *ReopenVolume) String() string {
 func (*ReopenVolume) ProtoMessage() {}
 
 func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[22]
+	mi := &file_messages_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2689,7 +2869,7 @@ func (x *ReopenVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReopenVolume.ProtoReflect.Descriptor instead.
 func (*ReopenVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{22}
+	return file_messages_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReopenVolume) GetVolume() uint64 {
@@ -2726,7 +2906,7 @@ type RegisterWorker struct {
 
 func (x *RegisterWorker) Reset() {
 	*x = RegisterWorker{}
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2738,7 +2918,7 @@ func (x *RegisterWorker) String() string {
 func (*RegisterWorker) ProtoMessage() {}
 
 func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[23]
+	mi := &file_messages_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2751,7 +2931,7 @@ func (x *RegisterWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterWorker.ProtoReflect.Descriptor instead.
 func (*RegisterWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{23}
+	return file_messages_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RegisterWorker) GetNode() string {
@@ -2782,7 +2962,7 @@ type MasterStarted struct {
 
 func (x *MasterStarted) Reset() {
 	*x = MasterStarted{}
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2794,7 +2974,7 @@ func (x *MasterStarted) String() string {
 func (*MasterStarted) ProtoMessage() {}
 
 func (x *MasterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[24]
+	mi := &file_messages_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2807,7 +2987,7 @@ func (x *MasterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MasterStarted.ProtoReflect.Descriptor instead.
 func (*MasterStarted) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{24}
+	return file_messages_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MasterStarted) GetNode() string {
@@ -2860,7 +3040,7 @@ type ChangeWorkerState struct {
 
 func (x *ChangeWorkerState) Reset() {
 	*x = ChangeWorkerState{}
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2872,7 +3052,7 @@ func (x *ChangeWorkerState) String() string {
 func (*ChangeWorkerState) ProtoMessage() {}
 
 func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[25]
+	mi := &file_messages_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2885,7 +3065,7 @@ func (x *ChangeWorkerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeWorkerState.ProtoReflect.Descriptor instead.
 func (*ChangeWorkerState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{25}
+	return file_messages_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeWorkerState) GetNode() string {
@@ -2936,7 +3116,7 @@ type RemoveWorker struct {
 
 func (x *RemoveWorker) Reset() {
 	*x = RemoveWorker{}
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2948,7 +3128,7 @@ func (x *RemoveWorker) String() string {
 func (*RemoveWorker) ProtoMessage() {}
 
 func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[26]
+	mi := &file_messages_commands_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2961,7 +3141,7 @@ func (x *RemoveWorker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWorker.ProtoReflect.Descriptor instead.
 func (*RemoveWorker) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{26}
+	return file_messages_commands_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RemoveWorker) GetNode() string {
@@ -3001,7 +3181,7 @@ type VerifyMember struct {
 
 func (x *VerifyMember) Reset() {
 	*x = VerifyMember{}
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3013,7 +3193,7 @@ func (x *VerifyMember) String() string {
 func (*VerifyMember) ProtoMessage() {}
 
 func (x *VerifyMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[27]
+	mi := &file_messages_commands_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3026,7 +3206,7 @@ func (x *VerifyMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMember.ProtoReflect.Descriptor instead.
 func (*VerifyMember) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{27}
+	return file_messages_commands_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VerifyMember) GetVolume() uint64 {
@@ -3082,7 +3262,7 @@ type KeepMaster struct {
 
 func (x *KeepMaster) Reset() {
 	*x = KeepMaster{}
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3094,7 +3274,7 @@ func (x *KeepMaster) String() string {
 func (*KeepMaster) ProtoMessage() {}
 
 func (x *KeepMaster) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[28]
+	mi := &file_messages_commands_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3107,7 +3287,7 @@ func (x *KeepMaster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepMaster.ProtoReflect.Descriptor instead.
 func (*KeepMaster) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{28}
+	return file_messages_commands_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *KeepMaster) GetNode() string {
@@ -3128,7 +3308,7 @@ type RaiseVersion struct {
 
 func (x *RaiseVersion) Reset() {
 	*x = RaiseVersion{}
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3320,7 @@ func (x *RaiseVersion) String() string {
 func (*RaiseVersion) ProtoMessage() {}
 
 func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[29]
+	mi := &file_messages_commands_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3333,7 @@ func (x *RaiseVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseVersion.ProtoReflect.Descriptor instead.
 func (*RaiseVersion) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{29}
+	return file_messages_commands_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RaiseVersion) GetVersion() uint32 {
@@ -3172,7 +3352,7 @@ type SetStormBrake struct {
 
 func (x *SetStormBrake) Reset() {
 	*x = SetStormBrake{}
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3184,7 +3364,7 @@ func (x *SetStormBrake) String() string {
 func (*SetStormBrake) ProtoMessage() {}
 
 func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[30]
+	mi := &file_messages_commands_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3197,7 +3377,7 @@ func (x *SetStormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetStormBrake.ProtoReflect.Descriptor instead.
 func (*SetStormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{30}
+	return file_messages_commands_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SetStormBrake) GetBrake() *StormBrake {
@@ -3221,7 +3401,7 @@ type RaiseGeneration struct {
 
 func (x *RaiseGeneration) Reset() {
 	*x = RaiseGeneration{}
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +3413,7 @@ func (x *RaiseGeneration) String() string {
 func (*RaiseGeneration) ProtoMessage() {}
 
 func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[31]
+	mi := &file_messages_commands_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3246,7 +3426,7 @@ func (x *RaiseGeneration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseGeneration.ProtoReflect.Descriptor instead.
 func (*RaiseGeneration) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{31}
+	return file_messages_commands_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RaiseGeneration) GetGeneration() uint64 {
@@ -3289,7 +3469,7 @@ type CheckStateHash struct {
 
 func (x *CheckStateHash) Reset() {
 	*x = CheckStateHash{}
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3301,7 +3481,7 @@ func (x *CheckStateHash) String() string {
 func (*CheckStateHash) ProtoMessage() {}
 
 func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[32]
+	mi := &file_messages_commands_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3314,7 +3494,7 @@ func (x *CheckStateHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStateHash.ProtoReflect.Descriptor instead.
 func (*CheckStateHash) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{32}
+	return file_messages_commands_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CheckStateHash) GetAtIndex() uint64 {
@@ -3342,7 +3522,7 @@ type MemberRef struct {
 
 func (x *MemberRef) Reset() {
 	*x = MemberRef{}
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3534,7 @@ func (x *MemberRef) String() string {
 func (*MemberRef) ProtoMessage() {}
 
 func (x *MemberRef) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[33]
+	mi := &file_messages_commands_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3547,7 @@ func (x *MemberRef) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberRef.ProtoReflect.Descriptor instead.
 func (*MemberRef) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{33}
+	return file_messages_commands_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *MemberRef) GetNode() string {
@@ -3403,7 +3583,7 @@ type ChangeMembers struct {
 
 func (x *ChangeMembers) Reset() {
 	*x = ChangeMembers{}
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3415,7 +3595,7 @@ func (x *ChangeMembers) String() string {
 func (*ChangeMembers) ProtoMessage() {}
 
 func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[34]
+	mi := &file_messages_commands_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3428,7 +3608,7 @@ func (x *ChangeMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMembers.ProtoReflect.Descriptor instead.
 func (*ChangeMembers) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{34}
+	return file_messages_commands_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChangeMembers) GetVolume() uint64 {
@@ -3495,7 +3675,7 @@ type MarkDamaged struct {
 
 func (x *MarkDamaged) Reset() {
 	*x = MarkDamaged{}
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3507,7 +3687,7 @@ func (x *MarkDamaged) String() string {
 func (*MarkDamaged) ProtoMessage() {}
 
 func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[35]
+	mi := &file_messages_commands_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3520,7 +3700,7 @@ func (x *MarkDamaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkDamaged.ProtoReflect.Descriptor instead.
 func (*MarkDamaged) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{35}
+	return file_messages_commands_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *MarkDamaged) GetVolume() uint64 {
@@ -3570,7 +3750,7 @@ type RetireVolume struct {
 
 func (x *RetireVolume) Reset() {
 	*x = RetireVolume{}
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3762,7 @@ func (x *RetireVolume) String() string {
 func (*RetireVolume) ProtoMessage() {}
 
 func (x *RetireVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[36]
+	mi := &file_messages_commands_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +3775,7 @@ func (x *RetireVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireVolume.ProtoReflect.Descriptor instead.
 func (*RetireVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{36}
+	return file_messages_commands_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RetireVolume) GetVolume() uint64 {
@@ -3631,7 +3811,7 @@ type MoveRecord struct {
 
 func (x *MoveRecord) Reset() {
 	*x = MoveRecord{}
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3643,7 +3823,7 @@ func (x *MoveRecord) String() string {
 func (*MoveRecord) ProtoMessage() {}
 
 func (x *MoveRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[37]
+	mi := &file_messages_commands_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3656,7 +3836,7 @@ func (x *MoveRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRecord.ProtoReflect.Descriptor instead.
 func (*MoveRecord) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{37}
+	return file_messages_commands_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *MoveRecord) GetFrom() *Extent {
@@ -3684,7 +3864,7 @@ type DropVolume struct {
 
 func (x *DropVolume) Reset() {
 	*x = DropVolume{}
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3696,7 +3876,7 @@ func (x *DropVolume) String() string {
 func (*DropVolume) ProtoMessage() {}
 
 func (x *DropVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[38]
+	mi := &file_messages_commands_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3709,7 +3889,7 @@ func (x *DropVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropVolume.ProtoReflect.Descriptor instead.
 func (*DropVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{38}
+	return file_messages_commands_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DropVolume) GetVolume() uint64 {
@@ -3743,7 +3923,7 @@ type CreateJob struct {
 
 func (x *CreateJob) Reset() {
 	*x = CreateJob{}
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +3935,7 @@ func (x *CreateJob) String() string {
 func (*CreateJob) ProtoMessage() {}
 
 func (x *CreateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[39]
+	mi := &file_messages_commands_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +3948,7 @@ func (x *CreateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateJob.ProtoReflect.Descriptor instead.
 func (*CreateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{39}
+	return file_messages_commands_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *CreateJob) GetKind() JobKind {
@@ -3839,7 +4019,7 @@ type UpdateJob struct {
 
 func (x *UpdateJob) Reset() {
 	*x = UpdateJob{}
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +4031,7 @@ func (x *UpdateJob) String() string {
 func (*UpdateJob) ProtoMessage() {}
 
 func (x *UpdateJob) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[40]
+	mi := &file_messages_commands_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +4044,7 @@ func (x *UpdateJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateJob.ProtoReflect.Descriptor instead.
 func (*UpdateJob) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{40}
+	return file_messages_commands_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateJob) GetId() uint64 {
@@ -3950,7 +4130,7 @@ type ChangeJobState struct {
 
 func (x *ChangeJobState) Reset() {
 	*x = ChangeJobState{}
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4142,7 @@ func (x *ChangeJobState) String() string {
 func (*ChangeJobState) ProtoMessage() {}
 
 func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[41]
+	mi := &file_messages_commands_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4155,7 @@ func (x *ChangeJobState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeJobState.ProtoReflect.Descriptor instead.
 func (*ChangeJobState) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{41}
+	return file_messages_commands_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ChangeJobState) GetId() uint64 {
@@ -4012,7 +4192,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4204,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[42]
+	mi := &file_messages_commands_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4217,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{42}
+	return file_messages_commands_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetMaintenance) GetHost() string {
@@ -4080,7 +4260,7 @@ type SetDraining struct {
 
 func (x *SetDraining) Reset() {
 	*x = SetDraining{}
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4272,7 @@ func (x *SetDraining) String() string {
 func (*SetDraining) ProtoMessage() {}
 
 func (x *SetDraining) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[43]
+	mi := &file_messages_commands_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4285,7 @@ func (x *SetDraining) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDraining.ProtoReflect.Descriptor instead.
 func (*SetDraining) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{43}
+	return file_messages_commands_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetDraining) GetNode() string {
@@ -4142,7 +4322,7 @@ type SetSettings struct {
 
 func (x *SetSettings) Reset() {
 	*x = SetSettings{}
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4154,7 +4334,7 @@ func (x *SetSettings) String() string {
 func (*SetSettings) ProtoMessage() {}
 
 func (x *SetSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[44]
+	mi := &file_messages_commands_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4347,7 @@ func (x *SetSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSettings.ProtoReflect.Descriptor instead.
 func (*SetSettings) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{44}
+	return file_messages_commands_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetSettings) GetSettings() *Settings {
@@ -4204,7 +4384,7 @@ type SetTier struct {
 
 func (x *SetTier) Reset() {
 	*x = SetTier{}
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4216,7 +4396,7 @@ func (x *SetTier) String() string {
 func (*SetTier) ProtoMessage() {}
 
 func (x *SetTier) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[45]
+	mi := &file_messages_commands_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4229,7 +4409,7 @@ func (x *SetTier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTier.ProtoReflect.Descriptor instead.
 func (*SetTier) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{45}
+	return file_messages_commands_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetTier) GetTier() *TierRow {
@@ -4268,7 +4448,7 @@ type TruncateVolume struct {
 
 func (x *TruncateVolume) Reset() {
 	*x = TruncateVolume{}
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4280,7 +4460,7 @@ func (x *TruncateVolume) String() string {
 func (*TruncateVolume) ProtoMessage() {}
 
 func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[46]
+	mi := &file_messages_commands_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4293,7 +4473,7 @@ func (x *TruncateVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TruncateVolume.ProtoReflect.Descriptor instead.
 func (*TruncateVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{46}
+	return file_messages_commands_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TruncateVolume) GetVolume() uint64 {
@@ -4345,7 +4525,7 @@ type SetLicense struct {
 
 func (x *SetLicense) Reset() {
 	*x = SetLicense{}
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4537,7 @@ func (x *SetLicense) String() string {
 func (*SetLicense) ProtoMessage() {}
 
 func (x *SetLicense) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[47]
+	mi := &file_messages_commands_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4550,7 @@ func (x *SetLicense) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLicense.ProtoReflect.Descriptor instead.
 func (*SetLicense) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{47}
+	return file_messages_commands_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetLicense) GetLicense() *LicenseRow {
@@ -4404,7 +4584,7 @@ type NoteLicenseTime struct {
 
 func (x *NoteLicenseTime) Reset() {
 	*x = NoteLicenseTime{}
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4596,7 @@ func (x *NoteLicenseTime) String() string {
 func (*NoteLicenseTime) ProtoMessage() {}
 
 func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[48]
+	mi := &file_messages_commands_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4609,7 @@ func (x *NoteLicenseTime) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteLicenseTime.ProtoReflect.Descriptor instead.
 func (*NoteLicenseTime) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{48}
+	return file_messages_commands_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *NoteLicenseTime) GetAtUnixMs() int64 {
@@ -4451,7 +4631,7 @@ type SetQuota struct {
 
 func (x *SetQuota) Reset() {
 	*x = SetQuota{}
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4463,7 +4643,7 @@ func (x *SetQuota) String() string {
 func (*SetQuota) ProtoMessage() {}
 
 func (x *SetQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[49]
+	mi := &file_messages_commands_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4476,7 +4656,7 @@ func (x *SetQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetQuota.ProtoReflect.Descriptor instead.
 func (*SetQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{49}
+	return file_messages_commands_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetQuota) GetTenant() string {
@@ -4503,7 +4683,7 @@ type RemoveQuota struct {
 
 func (x *RemoveQuota) Reset() {
 	*x = RemoveQuota{}
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4515,7 +4695,7 @@ func (x *RemoveQuota) String() string {
 func (*RemoveQuota) ProtoMessage() {}
 
 func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[50]
+	mi := &file_messages_commands_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4528,7 +4708,7 @@ func (x *RemoveQuota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveQuota.ProtoReflect.Descriptor instead.
 func (*RemoveQuota) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{50}
+	return file_messages_commands_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RemoveQuota) GetTenant() string {
@@ -4550,7 +4730,7 @@ type SetFileLimit struct {
 
 func (x *SetFileLimit) Reset() {
 	*x = SetFileLimit{}
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4562,7 +4742,7 @@ func (x *SetFileLimit) String() string {
 func (*SetFileLimit) ProtoMessage() {}
 
 func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[51]
+	mi := &file_messages_commands_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4575,7 +4755,7 @@ func (x *SetFileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFileLimit.ProtoReflect.Descriptor instead.
 func (*SetFileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{51}
+	return file_messages_commands_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetFileLimit) GetTenant() string {
@@ -4616,7 +4796,7 @@ type RecoverCatalog struct {
 
 func (x *RecoverCatalog) Reset() {
 	*x = RecoverCatalog{}
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4628,7 +4808,7 @@ func (x *RecoverCatalog) String() string {
 func (*RecoverCatalog) ProtoMessage() {}
 
 func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[52]
+	mi := &file_messages_commands_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4641,7 +4821,7 @@ func (x *RecoverCatalog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoverCatalog.ProtoReflect.Descriptor instead.
 func (*RecoverCatalog) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{52}
+	return file_messages_commands_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RecoverCatalog) GetGeneration() uint64 {
@@ -4689,7 +4869,7 @@ type AdoptCopy struct {
 
 func (x *AdoptCopy) Reset() {
 	*x = AdoptCopy{}
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4701,7 +4881,7 @@ func (x *AdoptCopy) String() string {
 func (*AdoptCopy) ProtoMessage() {}
 
 func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[53]
+	mi := &file_messages_commands_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4714,7 +4894,7 @@ func (x *AdoptCopy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptCopy.ProtoReflect.Descriptor instead.
 func (*AdoptCopy) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{53}
+	return file_messages_commands_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AdoptCopy) GetVolume() uint64 {
@@ -4770,7 +4950,7 @@ type AdoptVolume struct {
 
 func (x *AdoptVolume) Reset() {
 	*x = AdoptVolume{}
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +4962,7 @@ func (x *AdoptVolume) String() string {
 func (*AdoptVolume) ProtoMessage() {}
 
 func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[54]
+	mi := &file_messages_commands_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +4975,7 @@ func (x *AdoptVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdoptVolume.ProtoReflect.Descriptor instead.
 func (*AdoptVolume) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{54}
+	return file_messages_commands_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *AdoptVolume) GetVolume() uint64 {
@@ -4859,7 +5039,7 @@ type MarkScanned struct {
 
 func (x *MarkScanned) Reset() {
 	*x = MarkScanned{}
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +5051,7 @@ func (x *MarkScanned) String() string {
 func (*MarkScanned) ProtoMessage() {}
 
 func (x *MarkScanned) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[55]
+	mi := &file_messages_commands_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +5064,7 @@ func (x *MarkScanned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkScanned.ProtoReflect.Descriptor instead.
 func (*MarkScanned) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{55}
+	return file_messages_commands_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MarkScanned) GetVolume() uint64 {
@@ -4918,7 +5098,7 @@ type ChangeVersion_Step struct {
 
 func (x *ChangeVersion_Step) Reset() {
 	*x = ChangeVersion_Step{}
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +5110,7 @@ func (x *ChangeVersion_Step) String() string {
 func (*ChangeVersion_Step) ProtoMessage() {}
 
 func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[57]
+	mi := &file_messages_commands_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5123,7 @@ func (x *ChangeVersion_Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVersion_Step.ProtoReflect.Descriptor instead.
 func (*ChangeVersion_Step) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{14, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{15, 0}
 }
 
 func (x *ChangeVersion_Step) GetPath() string {
@@ -4970,7 +5150,7 @@ type Evict_Need struct {
 
 func (x *Evict_Need) Reset() {
 	*x = Evict_Need{}
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4982,7 +5162,7 @@ func (x *Evict_Need) String() string {
 func (*Evict_Need) ProtoMessage() {}
 
 func (x *Evict_Need) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_commands_proto_msgTypes[58]
+	mi := &file_messages_commands_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4995,7 +5175,7 @@ func (x *Evict_Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict_Need.ProtoReflect.Descriptor instead.
 func (*Evict_Need) Descriptor() ([]byte, []int) {
-	return file_messages_commands_proto_rawDescGZIP(), []int{16, 0}
+	return file_messages_commands_proto_rawDescGZIP(), []int{17, 0}
 }
 
 func (x *Evict_Need) GetNode() string {
@@ -5017,7 +5197,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xfc\x1c\n" +
+	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc7\x1d\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5079,7 +5259,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"keepMaster\x12?\n" +
 	"\rraise_version\x18E \x01(\v2\x18.tiercel.v1.RaiseVersionH\x00R\fraiseVersion\x12<\n" +
 	"\fcompose_file\x18F \x01(\v2\x17.tiercel.v1.ComposeFileH\x00R\vcomposeFile\x12@\n" +
-	"\rchange_bucket\x18\xaa\x01 \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\fchangeBucket\x12B\n" +
+	"\rchange_bucket\x18\xaa\x01 \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\fchangeBucket\x12I\n" +
+	"\x10change_multipart\x18\xab\x01 \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\x0fchangeMultipart\x12B\n" +
 	"\x0eset_versioning\x18G \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\rsetVersioning\x12B\n" +
 	"\x0echange_version\x18H \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\rchangeVersion\x12,\n" +
 	"\x06expire\x18I \x01(\v2\x12.tiercel.v1.ExpireH\x00R\x06expire\x129\n" +
@@ -5118,8 +5299,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0esource_version\x18\x05 \x01(\x04R\rsourceVersion\x12!\n" +
 	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12!\n" +
 	"\fmark_missing\x18\a \x01(\bR\vmarkMissing\x12\x17\n" +
-	"\aby_rule\x18\b \x01(\bR\x06byRule\"\x86\x05\n" +
-	"\x0eFileAttributes\x12\x16\n" +
+	"\aby_rule\x18\b \x01(\bR\x06byRule\"\xb4\x05\n" +
+	"\x0eFileAttributes\x12,\n" +
+	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04tier\x18\x03 \x01(\rR\x04tier\x12\x1d\n" +
@@ -5172,11 +5354,27 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x1c\n" +
-	"\toverwrite\x18\x04 \x01(\bR\toverwrite\"\x8a\x01\n" +
+	"\toverwrite\x18\x04 \x01(\bR\toverwrite\"\xbf\x01\n" +
 	"\vComposeFile\x12.\n" +
-	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x1c\n" +
-	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12-\n" +
-	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\";\n" +
+	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x120\n" +
+	"\x06upload\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12-\n" +
+	"\x05parts\x18\x03 \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\x12\x1f\n" +
+	"\vown_version\x18G \x01(\x04R\n" +
+	"ownVersion\"\x83\x03\n" +
+	"\x0fChangeMultipart\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
+	"\x06upload\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRefR\x06upload\x12:\n" +
+	"\x06action\x18\x03 \x01(\x0e2\".tiercel.v1.ChangeMultipart.ActionR\x06action\x12.\n" +
+	"\x04file\x18\x04 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12!\n" +
+	"\fneeds_bucket\x18\x06 \x01(\bR\vneedsBucket\x12-\n" +
+	"\x05parts\x18\a \x03(\v2\x17.tiercel.v1.ComposePartR\x05parts\"V\n" +
+	"\x06Action\x12\x16\n" +
+	"\x12ACTION_UNSPECIFIED\x10\x00\x12\t\n" +
+	"\x05BEGIN\x10\x01\x12\t\n" +
+	"\x05ABORT\x10\x02\x12\x10\n" +
+	"\fREMOVE_PARTS\x10\x03\x12\f\n" +
+	"\bASSEMBLE\x10\x04\";\n" +
 	"\vComposePart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\"\x96\x01\n" +
@@ -5474,192 +5672,202 @@ func file_messages_commands_proto_rawDescGZIP() []byte {
 	return file_messages_commands_proto_rawDescData
 }
 
-var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_messages_commands_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_messages_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_messages_commands_proto_goTypes = []any{
-	(ChangeVersion_Action)(0),  // 0: tiercel.v1.ChangeVersion.Action
-	(*Command)(nil),            // 1: tiercel.v1.Command
-	(*Bootstrap)(nil),          // 2: tiercel.v1.Bootstrap
-	(*OpenSession)(nil),        // 3: tiercel.v1.OpenSession
-	(*Conditions)(nil),         // 4: tiercel.v1.Conditions
-	(*FileAttributes)(nil),     // 5: tiercel.v1.FileAttributes
-	(*PutFile)(nil),            // 6: tiercel.v1.PutFile
-	(*SharedContent)(nil),      // 7: tiercel.v1.SharedContent
-	(*CommitUpload)(nil),       // 8: tiercel.v1.CommitUpload
-	(*DeleteFile)(nil),         // 9: tiercel.v1.DeleteFile
-	(*MoveFile)(nil),           // 10: tiercel.v1.MoveFile
-	(*ComposeFile)(nil),        // 11: tiercel.v1.ComposeFile
-	(*ComposePart)(nil),        // 12: tiercel.v1.ComposePart
-	(*ChangeBucket)(nil),       // 13: tiercel.v1.ChangeBucket
-	(*SetVersioning)(nil),      // 14: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),      // 15: tiercel.v1.ChangeVersion
-	(*Expire)(nil),             // 16: tiercel.v1.Expire
-	(*Evict)(nil),              // 17: tiercel.v1.Evict
-	(*StageExtents)(nil),       // 18: tiercel.v1.StageExtents
-	(*AbortUpload)(nil),        // 19: tiercel.v1.AbortUpload
-	(*CreateVolume)(nil),       // 20: tiercel.v1.CreateVolume
-	(*SealVolume)(nil),         // 21: tiercel.v1.SealVolume
-	(*FencedCopy)(nil),         // 22: tiercel.v1.FencedCopy
-	(*ReopenVolume)(nil),       // 23: tiercel.v1.ReopenVolume
-	(*RegisterWorker)(nil),     // 24: tiercel.v1.RegisterWorker
-	(*MasterStarted)(nil),      // 25: tiercel.v1.MasterStarted
-	(*ChangeWorkerState)(nil),  // 26: tiercel.v1.ChangeWorkerState
-	(*RemoveWorker)(nil),       // 27: tiercel.v1.RemoveWorker
-	(*VerifyMember)(nil),       // 28: tiercel.v1.VerifyMember
-	(*KeepMaster)(nil),         // 29: tiercel.v1.KeepMaster
-	(*RaiseVersion)(nil),       // 30: tiercel.v1.RaiseVersion
-	(*SetStormBrake)(nil),      // 31: tiercel.v1.SetStormBrake
-	(*RaiseGeneration)(nil),    // 32: tiercel.v1.RaiseGeneration
-	(*CheckStateHash)(nil),     // 33: tiercel.v1.CheckStateHash
-	(*MemberRef)(nil),          // 34: tiercel.v1.MemberRef
-	(*ChangeMembers)(nil),      // 35: tiercel.v1.ChangeMembers
-	(*MarkDamaged)(nil),        // 36: tiercel.v1.MarkDamaged
-	(*RetireVolume)(nil),       // 37: tiercel.v1.RetireVolume
-	(*MoveRecord)(nil),         // 38: tiercel.v1.MoveRecord
-	(*DropVolume)(nil),         // 39: tiercel.v1.DropVolume
-	(*CreateJob)(nil),          // 40: tiercel.v1.CreateJob
-	(*UpdateJob)(nil),          // 41: tiercel.v1.UpdateJob
-	(*ChangeJobState)(nil),     // 42: tiercel.v1.ChangeJobState
-	(*SetMaintenance)(nil),     // 43: tiercel.v1.SetMaintenance
-	(*SetDraining)(nil),        // 44: tiercel.v1.SetDraining
-	(*SetSettings)(nil),        // 45: tiercel.v1.SetSettings
-	(*SetTier)(nil),            // 46: tiercel.v1.SetTier
-	(*TruncateVolume)(nil),     // 47: tiercel.v1.TruncateVolume
-	(*SetLicense)(nil),         // 48: tiercel.v1.SetLicense
-	(*NoteLicenseTime)(nil),    // 49: tiercel.v1.NoteLicenseTime
-	(*SetQuota)(nil),           // 50: tiercel.v1.SetQuota
-	(*RemoveQuota)(nil),        // 51: tiercel.v1.RemoveQuota
-	(*SetFileLimit)(nil),       // 52: tiercel.v1.SetFileLimit
-	(*RecoverCatalog)(nil),     // 53: tiercel.v1.RecoverCatalog
-	(*AdoptCopy)(nil),          // 54: tiercel.v1.AdoptCopy
-	(*AdoptVolume)(nil),        // 55: tiercel.v1.AdoptVolume
-	(*MarkScanned)(nil),        // 56: tiercel.v1.MarkScanned
-	nil,                        // 57: tiercel.v1.FileAttributes.MetaEntry
-	(*ChangeVersion_Step)(nil), // 58: tiercel.v1.ChangeVersion.Step
-	(*Evict_Need)(nil),         // 59: tiercel.v1.Evict.Need
-	(*ChangeLink)(nil),         // 60: tiercel.v1.ChangeLink
-	(*SetLifecycle)(nil),       // 61: tiercel.v1.SetLifecycle
-	(*SetPin)(nil),             // 62: tiercel.v1.SetPin
-	(*ChangeRelease)(nil),      // 63: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),      // 64: tiercel.v1.MoveDirectory
-	(*TierRow)(nil),            // 65: tiercel.v1.TierRow
-	(*Settings)(nil),           // 66: tiercel.v1.Settings
-	(*LinkStamp)(nil),          // 67: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),         // 68: tiercel.v1.ObjectLock
-	(*Digests)(nil),            // 69: tiercel.v1.Digests
-	(*Extent)(nil),             // 70: tiercel.v1.Extent
-	(*BucketRow)(nil),          // 71: tiercel.v1.BucketRow
-	(VersioningState)(0),       // 72: tiercel.v1.VersioningState
-	(*LockRule)(nil),           // 73: tiercel.v1.LockRule
-	(*WorkerRow)(nil),          // 74: tiercel.v1.WorkerRow
-	(*Election)(nil),           // 75: tiercel.v1.Election
-	(WorkerState)(0),           // 76: tiercel.v1.WorkerState
-	(*StormBrake)(nil),         // 77: tiercel.v1.StormBrake
-	(JobKind)(0),               // 78: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),      // 79: tiercel.v1.JobQuarantine
-	(JobState)(0),              // 80: tiercel.v1.JobState
-	(*LicenseRow)(nil),         // 81: tiercel.v1.LicenseRow
+	(ChangeMultipart_Action)(0), // 0: tiercel.v1.ChangeMultipart.Action
+	(ChangeVersion_Action)(0),   // 1: tiercel.v1.ChangeVersion.Action
+	(*Command)(nil),             // 2: tiercel.v1.Command
+	(*Bootstrap)(nil),           // 3: tiercel.v1.Bootstrap
+	(*OpenSession)(nil),         // 4: tiercel.v1.OpenSession
+	(*Conditions)(nil),          // 5: tiercel.v1.Conditions
+	(*FileAttributes)(nil),      // 6: tiercel.v1.FileAttributes
+	(*PutFile)(nil),             // 7: tiercel.v1.PutFile
+	(*SharedContent)(nil),       // 8: tiercel.v1.SharedContent
+	(*CommitUpload)(nil),        // 9: tiercel.v1.CommitUpload
+	(*DeleteFile)(nil),          // 10: tiercel.v1.DeleteFile
+	(*MoveFile)(nil),            // 11: tiercel.v1.MoveFile
+	(*ComposeFile)(nil),         // 12: tiercel.v1.ComposeFile
+	(*ChangeMultipart)(nil),     // 13: tiercel.v1.ChangeMultipart
+	(*ComposePart)(nil),         // 14: tiercel.v1.ComposePart
+	(*ChangeBucket)(nil),        // 15: tiercel.v1.ChangeBucket
+	(*SetVersioning)(nil),       // 16: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),       // 17: tiercel.v1.ChangeVersion
+	(*Expire)(nil),              // 18: tiercel.v1.Expire
+	(*Evict)(nil),               // 19: tiercel.v1.Evict
+	(*StageExtents)(nil),        // 20: tiercel.v1.StageExtents
+	(*AbortUpload)(nil),         // 21: tiercel.v1.AbortUpload
+	(*CreateVolume)(nil),        // 22: tiercel.v1.CreateVolume
+	(*SealVolume)(nil),          // 23: tiercel.v1.SealVolume
+	(*FencedCopy)(nil),          // 24: tiercel.v1.FencedCopy
+	(*ReopenVolume)(nil),        // 25: tiercel.v1.ReopenVolume
+	(*RegisterWorker)(nil),      // 26: tiercel.v1.RegisterWorker
+	(*MasterStarted)(nil),       // 27: tiercel.v1.MasterStarted
+	(*ChangeWorkerState)(nil),   // 28: tiercel.v1.ChangeWorkerState
+	(*RemoveWorker)(nil),        // 29: tiercel.v1.RemoveWorker
+	(*VerifyMember)(nil),        // 30: tiercel.v1.VerifyMember
+	(*KeepMaster)(nil),          // 31: tiercel.v1.KeepMaster
+	(*RaiseVersion)(nil),        // 32: tiercel.v1.RaiseVersion
+	(*SetStormBrake)(nil),       // 33: tiercel.v1.SetStormBrake
+	(*RaiseGeneration)(nil),     // 34: tiercel.v1.RaiseGeneration
+	(*CheckStateHash)(nil),      // 35: tiercel.v1.CheckStateHash
+	(*MemberRef)(nil),           // 36: tiercel.v1.MemberRef
+	(*ChangeMembers)(nil),       // 37: tiercel.v1.ChangeMembers
+	(*MarkDamaged)(nil),         // 38: tiercel.v1.MarkDamaged
+	(*RetireVolume)(nil),        // 39: tiercel.v1.RetireVolume
+	(*MoveRecord)(nil),          // 40: tiercel.v1.MoveRecord
+	(*DropVolume)(nil),          // 41: tiercel.v1.DropVolume
+	(*CreateJob)(nil),           // 42: tiercel.v1.CreateJob
+	(*UpdateJob)(nil),           // 43: tiercel.v1.UpdateJob
+	(*ChangeJobState)(nil),      // 44: tiercel.v1.ChangeJobState
+	(*SetMaintenance)(nil),      // 45: tiercel.v1.SetMaintenance
+	(*SetDraining)(nil),         // 46: tiercel.v1.SetDraining
+	(*SetSettings)(nil),         // 47: tiercel.v1.SetSettings
+	(*SetTier)(nil),             // 48: tiercel.v1.SetTier
+	(*TruncateVolume)(nil),      // 49: tiercel.v1.TruncateVolume
+	(*SetLicense)(nil),          // 50: tiercel.v1.SetLicense
+	(*NoteLicenseTime)(nil),     // 51: tiercel.v1.NoteLicenseTime
+	(*SetQuota)(nil),            // 52: tiercel.v1.SetQuota
+	(*RemoveQuota)(nil),         // 53: tiercel.v1.RemoveQuota
+	(*SetFileLimit)(nil),        // 54: tiercel.v1.SetFileLimit
+	(*RecoverCatalog)(nil),      // 55: tiercel.v1.RecoverCatalog
+	(*AdoptCopy)(nil),           // 56: tiercel.v1.AdoptCopy
+	(*AdoptVolume)(nil),         // 57: tiercel.v1.AdoptVolume
+	(*MarkScanned)(nil),         // 58: tiercel.v1.MarkScanned
+	nil,                         // 59: tiercel.v1.FileAttributes.MetaEntry
+	(*ChangeVersion_Step)(nil),  // 60: tiercel.v1.ChangeVersion.Step
+	(*Evict_Need)(nil),          // 61: tiercel.v1.Evict.Need
+	(*ChangeLink)(nil),          // 62: tiercel.v1.ChangeLink
+	(*SetLifecycle)(nil),        // 63: tiercel.v1.SetLifecycle
+	(*SetPin)(nil),              // 64: tiercel.v1.SetPin
+	(*ChangeRelease)(nil),       // 65: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),       // 66: tiercel.v1.MoveDirectory
+	(*TierRow)(nil),             // 67: tiercel.v1.TierRow
+	(*Settings)(nil),            // 68: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 69: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 70: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 71: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 72: tiercel.v1.Digests
+	(*Extent)(nil),              // 73: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 74: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 75: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 76: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 77: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 78: tiercel.v1.Election
+	(WorkerState)(0),            // 79: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 80: tiercel.v1.StormBrake
+	(JobKind)(0),                // 81: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 82: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 83: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 84: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
-	2,  // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
-	3,  // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
-	6,  // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
-	8,  // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
-	9,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
-	10, // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
-	18, // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
-	19, // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
-	20, // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
-	21, // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
-	23, // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
-	24, // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
-	25, // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
-	33, // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
-	26, // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
-	27, // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
-	28, // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
-	31, // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
-	32, // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
-	35, // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
-	36, // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
-	37, // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
-	39, // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
-	40, // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
-	41, // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
-	42, // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
-	44, // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
-	45, // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
-	46, // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
-	47, // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
-	48, // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
-	49, // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
-	50, // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
-	51, // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
-	52, // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
-	53, // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
-	54, // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
-	55, // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
-	29, // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
-	30, // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
-	11, // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
-	13, // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
-	14, // 42: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
-	15, // 43: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
-	16, // 44: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
-	60, // 45: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
-	56, // 46: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
-	38, // 47: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
-	61, // 48: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
-	17, // 49: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
-	62, // 50: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
-	63, // 51: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
-	64, // 52: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
-	43, // 53: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	65, // 54: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	66, // 55: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	48, // 56: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	57, // 57: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	4,  // 58: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	67, // 59: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	68, // 60: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	69, // 61: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	5,  // 62: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	70, // 63: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	7,  // 64: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	5,  // 65: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	4,  // 66: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	5,  // 67: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	12, // 68: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	71, // 69: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	72, // 70: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	73, // 71: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	0,  // 72: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	58, // 73: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	68, // 74: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	59, // 75: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	70, // 76: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	22, // 77: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	74, // 78: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	75, // 79: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	76, // 80: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	76, // 81: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	77, // 82: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	34, // 83: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	34, // 84: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	70, // 85: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	70, // 86: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	78, // 87: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	79, // 88: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	80, // 89: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	66, // 90: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	65, // 91: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	81, // 92: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	34, // 93: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	94, // [94:94] is the sub-list for method output_type
-	94, // [94:94] is the sub-list for method input_type
-	94, // [94:94] is the sub-list for extension type_name
-	94, // [94:94] is the sub-list for extension extendee
-	0,  // [0:94] is the sub-list for field type_name
+	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
+	4,   // 1: tiercel.v1.Command.open_session:type_name -> tiercel.v1.OpenSession
+	7,   // 2: tiercel.v1.Command.put_file:type_name -> tiercel.v1.PutFile
+	9,   // 3: tiercel.v1.Command.commit_upload:type_name -> tiercel.v1.CommitUpload
+	10,  // 4: tiercel.v1.Command.delete_file:type_name -> tiercel.v1.DeleteFile
+	11,  // 5: tiercel.v1.Command.move_file:type_name -> tiercel.v1.MoveFile
+	20,  // 6: tiercel.v1.Command.stage_extents:type_name -> tiercel.v1.StageExtents
+	21,  // 7: tiercel.v1.Command.abort_upload:type_name -> tiercel.v1.AbortUpload
+	22,  // 8: tiercel.v1.Command.create_volume:type_name -> tiercel.v1.CreateVolume
+	23,  // 9: tiercel.v1.Command.seal_volume:type_name -> tiercel.v1.SealVolume
+	25,  // 10: tiercel.v1.Command.reopen_volume:type_name -> tiercel.v1.ReopenVolume
+	26,  // 11: tiercel.v1.Command.register_worker:type_name -> tiercel.v1.RegisterWorker
+	27,  // 12: tiercel.v1.Command.master_started:type_name -> tiercel.v1.MasterStarted
+	35,  // 13: tiercel.v1.Command.check_state_hash:type_name -> tiercel.v1.CheckStateHash
+	28,  // 14: tiercel.v1.Command.change_worker_state:type_name -> tiercel.v1.ChangeWorkerState
+	29,  // 15: tiercel.v1.Command.remove_worker:type_name -> tiercel.v1.RemoveWorker
+	30,  // 16: tiercel.v1.Command.verify_member:type_name -> tiercel.v1.VerifyMember
+	33,  // 17: tiercel.v1.Command.set_storm_brake:type_name -> tiercel.v1.SetStormBrake
+	34,  // 18: tiercel.v1.Command.raise_generation:type_name -> tiercel.v1.RaiseGeneration
+	37,  // 19: tiercel.v1.Command.change_members:type_name -> tiercel.v1.ChangeMembers
+	38,  // 20: tiercel.v1.Command.mark_damaged:type_name -> tiercel.v1.MarkDamaged
+	39,  // 21: tiercel.v1.Command.retire_volume:type_name -> tiercel.v1.RetireVolume
+	41,  // 22: tiercel.v1.Command.drop_volume:type_name -> tiercel.v1.DropVolume
+	42,  // 23: tiercel.v1.Command.create_job:type_name -> tiercel.v1.CreateJob
+	43,  // 24: tiercel.v1.Command.update_job:type_name -> tiercel.v1.UpdateJob
+	44,  // 25: tiercel.v1.Command.change_job_state:type_name -> tiercel.v1.ChangeJobState
+	46,  // 26: tiercel.v1.Command.set_draining:type_name -> tiercel.v1.SetDraining
+	47,  // 27: tiercel.v1.Command.set_settings:type_name -> tiercel.v1.SetSettings
+	48,  // 28: tiercel.v1.Command.set_tier:type_name -> tiercel.v1.SetTier
+	49,  // 29: tiercel.v1.Command.truncate_volume:type_name -> tiercel.v1.TruncateVolume
+	50,  // 30: tiercel.v1.Command.set_license:type_name -> tiercel.v1.SetLicense
+	51,  // 31: tiercel.v1.Command.note_license_time:type_name -> tiercel.v1.NoteLicenseTime
+	52,  // 32: tiercel.v1.Command.set_quota:type_name -> tiercel.v1.SetQuota
+	53,  // 33: tiercel.v1.Command.remove_quota:type_name -> tiercel.v1.RemoveQuota
+	54,  // 34: tiercel.v1.Command.set_file_limit:type_name -> tiercel.v1.SetFileLimit
+	55,  // 35: tiercel.v1.Command.recover_catalog:type_name -> tiercel.v1.RecoverCatalog
+	56,  // 36: tiercel.v1.Command.adopt_copy:type_name -> tiercel.v1.AdoptCopy
+	57,  // 37: tiercel.v1.Command.adopt_volume:type_name -> tiercel.v1.AdoptVolume
+	31,  // 38: tiercel.v1.Command.keep_master:type_name -> tiercel.v1.KeepMaster
+	32,  // 39: tiercel.v1.Command.raise_version:type_name -> tiercel.v1.RaiseVersion
+	12,  // 40: tiercel.v1.Command.compose_file:type_name -> tiercel.v1.ComposeFile
+	15,  // 41: tiercel.v1.Command.change_bucket:type_name -> tiercel.v1.ChangeBucket
+	13,  // 42: tiercel.v1.Command.change_multipart:type_name -> tiercel.v1.ChangeMultipart
+	16,  // 43: tiercel.v1.Command.set_versioning:type_name -> tiercel.v1.SetVersioning
+	17,  // 44: tiercel.v1.Command.change_version:type_name -> tiercel.v1.ChangeVersion
+	18,  // 45: tiercel.v1.Command.expire:type_name -> tiercel.v1.Expire
+	62,  // 46: tiercel.v1.Command.change_link:type_name -> tiercel.v1.ChangeLink
+	58,  // 47: tiercel.v1.Command.mark_scanned:type_name -> tiercel.v1.MarkScanned
+	40,  // 48: tiercel.v1.Command.move_record:type_name -> tiercel.v1.MoveRecord
+	63,  // 49: tiercel.v1.Command.set_lifecycle:type_name -> tiercel.v1.SetLifecycle
+	19,  // 50: tiercel.v1.Command.evict:type_name -> tiercel.v1.Evict
+	64,  // 51: tiercel.v1.Command.set_pin:type_name -> tiercel.v1.SetPin
+	65,  // 52: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
+	66,  // 53: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
+	45,  // 54: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
+	67,  // 55: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	68,  // 56: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	50,  // 57: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	69,  // 58: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	59,  // 59: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 60: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	70,  // 61: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	71,  // 62: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	72,  // 63: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	6,   // 64: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	73,  // 65: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 66: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	6,   // 67: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 68: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 69: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	69,  // 70: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 71: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	69,  // 72: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 73: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 74: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 75: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	74,  // 76: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	75,  // 77: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	76,  // 78: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 79: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	60,  // 80: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	71,  // 81: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	61,  // 82: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	73,  // 83: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 84: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	77,  // 85: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	78,  // 86: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	79,  // 87: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	79,  // 88: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	80,  // 89: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 90: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 91: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	73,  // 92: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	73,  // 93: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	81,  // 94: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	82,  // 95: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	83,  // 96: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	68,  // 97: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	67,  // 98: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	84,  // 99: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 100: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	101, // [101:101] is the sub-list for method output_type
+	101, // [101:101] is the sub-list for method input_type
+	101, // [101:101] is the sub-list for extension type_name
+	101, // [101:101] is the sub-list for extension extendee
+	0,   // [0:101] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5717,6 +5925,7 @@ func file_messages_commands_proto_init() {
 		(*Command_RaiseVersion)(nil),
 		(*Command_ComposeFile)(nil),
 		(*Command_ChangeBucket)(nil),
+		(*Command_ChangeMultipart)(nil),
 		(*Command_SetVersioning)(nil),
 		(*Command_ChangeVersion)(nil),
 		(*Command_Expire)(nil),
@@ -5731,14 +5940,14 @@ func file_messages_commands_proto_init() {
 		(*Command_SetMaintenance)(nil),
 	}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
-	file_messages_commands_proto_msgTypes[12].OneofWrappers = []any{}
+	file_messages_commands_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_commands_proto_rawDesc), len(file_messages_commands_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   59,
+			NumEnums:      2,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -22,6 +22,7 @@ func (x *FileRow) SetAttributes(f *FileAttributes) {
 // CopyFrom makes f a shallow copy of the known fields of from, which may be nil, and returns f.
 func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
 	*f = FileAttributes{
+		Part:   from.GetPart(),
 		Tenant: from.GetTenant(), Path: from.GetPath(), Tier: from.GetTier(), TierAsked: from.GetTierAsked(),
 		ContentType: from.GetContentType(), Meta: from.GetMeta(),
 		SizeBytes: from.GetSizeBytes(), Crc32C: from.GetCrc32C(), Conditions: from.GetConditions(),
@@ -31,6 +32,9 @@ func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
 	}
 	return f
 }
+
+// Label returns the path in the record headers of a part. A recovery uses it for the name under lost+found.
+func (x *MultipartRef) Label() string { return model.RecordsDir + "parts/" + x.Name + "/" + x.Part }
 
 // SettingsBytes returns the size of a bucket's settings.
 func (x *BucketRow) SettingsBytes() int {
@@ -52,7 +56,8 @@ func SizeAtMost(c *Command) int {
 	const numbersAndTags, perEntry = 300, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
-	if f == nil || len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil {
+	if f == nil || f.Part != nil ||
+		len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil {
 		return proto.Size(c)
 	}
 	size := numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)

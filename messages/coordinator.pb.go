@@ -93,6 +93,7 @@ type BeginItem struct {
 	Reserved      bool                   `protobuf:"varint,6,opt,name=reserved,proto3" json:"reserved,omitempty"` // compaction, which frees space: it may use half of the reserve
 	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`  // with reserved: it may also use the last part, because a drop waits for the journal
 	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
+	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
 	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                 // of the session: one put, or all parts of an upload
 	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`     // total size of the write if known, else the size up to this item
 	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                              // id in the log of the upload that it belongs to; 0: not there yet
@@ -187,6 +188,13 @@ func (x *BeginItem) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *BeginItem) GetPart() *MultipartRef {
+	if x != nil {
+		return x.Part
+	}
+	return nil
 }
 
 func (x *BeginItem) GetWrite() uint64 {
@@ -1004,7 +1012,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\xe8\x02\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\x96\x03\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1013,7 +1021,8 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05avoid\x18\x05 \x03(\x04R\x05avoid\x12\x1a\n" +
 	"\breserved\x18\x06 \x01(\bR\breserved\x12\x18\n" +
 	"\aarchive\x18\r \x01(\bR\aarchive\x12\x12\n" +
-	"\x04path\x18\a \x01(\tR\x04path\x12\x14\n" +
+	"\x04path\x18\a \x01(\tR\x04path\x12,\n" +
+	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x14\n" +
 	"\x05write\x18\b \x01(\x04R\x05write\x12\x1f\n" +
 	"\vwrite_bytes\x18\t \x01(\x04R\n" +
 	"writeBytes\x12\x16\n" +
@@ -1118,40 +1127,42 @@ var file_messages_coordinator_proto_goTypes = []any{
 	(*InstallLicenseReply)(nil), // 13: tiercel.v1.InstallLicenseReply
 	nil,                         // 14: tiercel.v1.VolumesInUse.WritesEntry
 	(*Header)(nil),              // 15: tiercel.v1.Header
-	(*Error)(nil),               // 16: tiercel.v1.Error
-	(*Command)(nil),             // 17: tiercel.v1.Command
-	(*CommandResult)(nil),       // 18: tiercel.v1.CommandResult
-	(*TierRow)(nil),             // 19: tiercel.v1.TierRow
-	(*Settings)(nil),            // 20: tiercel.v1.Settings
-	(*ClusterRow)(nil),          // 21: tiercel.v1.ClusterRow
+	(*MultipartRef)(nil),        // 16: tiercel.v1.MultipartRef
+	(*Error)(nil),               // 17: tiercel.v1.Error
+	(*Command)(nil),             // 18: tiercel.v1.Command
+	(*CommandResult)(nil),       // 19: tiercel.v1.CommandResult
+	(*TierRow)(nil),             // 20: tiercel.v1.TierRow
+	(*Settings)(nil),            // 21: tiercel.v1.Settings
+	(*ClusterRow)(nil),          // 22: tiercel.v1.ClusterRow
 }
 var file_messages_coordinator_proto_depIdxs = []int32{
 	15, // 0: tiercel.v1.Begin.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.Begin.items:type_name -> tiercel.v1.BeginItem
-	15, // 2: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
-	3,  // 3: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
-	16, // 4: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
-	14, // 5: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
-	15, // 6: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
-	17, // 7: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
-	15, // 8: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
-	8,  // 9: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
-	18, // 10: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
-	15, // 11: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
-	19, // 12: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
-	15, // 13: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
-	20, // 14: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
-	15, // 15: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
-	16, // 16: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
-	21, // 17: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
-	15, // 18: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
-	15, // 19: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
-	16, // 20: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	16, // 2: tiercel.v1.BeginItem.part:type_name -> tiercel.v1.MultipartRef
+	15, // 3: tiercel.v1.BeginReply.header:type_name -> tiercel.v1.Header
+	3,  // 4: tiercel.v1.BeginReply.grants:type_name -> tiercel.v1.BeginGrant
+	17, // 5: tiercel.v1.BeginGrant.error:type_name -> tiercel.v1.Error
+	14, // 6: tiercel.v1.VolumesInUse.writes:type_name -> tiercel.v1.VolumesInUse.WritesEntry
+	15, // 7: tiercel.v1.Commit.header:type_name -> tiercel.v1.Header
+	18, // 8: tiercel.v1.Commit.commands:type_name -> tiercel.v1.Command
+	15, // 9: tiercel.v1.CommitReply.header:type_name -> tiercel.v1.Header
+	8,  // 10: tiercel.v1.CommitReply.outcomes:type_name -> tiercel.v1.CommitOutcome
+	19, // 11: tiercel.v1.CommitOutcome.result:type_name -> tiercel.v1.CommandResult
+	15, // 12: tiercel.v1.ChangeTier.header:type_name -> tiercel.v1.Header
+	20, // 13: tiercel.v1.ChangeTier.tier:type_name -> tiercel.v1.TierRow
+	15, // 14: tiercel.v1.ChangeSettings.header:type_name -> tiercel.v1.Header
+	21, // 15: tiercel.v1.ChangeSettings.settings:type_name -> tiercel.v1.Settings
+	15, // 16: tiercel.v1.ChangeClusterReply.header:type_name -> tiercel.v1.Header
+	17, // 17: tiercel.v1.ChangeClusterReply.error:type_name -> tiercel.v1.Error
+	22, // 18: tiercel.v1.ChangeClusterReply.cluster:type_name -> tiercel.v1.ClusterRow
+	15, // 19: tiercel.v1.InstallLicense.header:type_name -> tiercel.v1.Header
+	15, // 20: tiercel.v1.InstallLicenseReply.header:type_name -> tiercel.v1.Header
+	17, // 21: tiercel.v1.InstallLicenseReply.error:type_name -> tiercel.v1.Error
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_messages_coordinator_proto_init() }

@@ -968,6 +968,7 @@ type EditVersions struct {
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*EditVersions_Bucket
+	//	*EditVersions_Multipart
 	//	*EditVersions_Rule
 	//	*EditVersions_Version
 	//	*EditVersions_Lifecycle
@@ -1031,6 +1032,15 @@ func (x *EditVersions) GetBucket() *ChangeBucket {
 	return nil
 }
 
+func (x *EditVersions) GetMultipart() *ChangeMultipart {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Multipart); ok {
+			return x.Multipart
+		}
+	}
+	return nil
+}
+
 func (x *EditVersions) GetRule() *SetVersioning {
 	if x != nil {
 		if x, ok := x.Kind.(*EditVersions_Rule); ok {
@@ -1084,6 +1094,10 @@ type EditVersions_Bucket struct {
 	Bucket *ChangeBucket `protobuf:"bytes,70,opt,name=bucket,proto3,oneof"`
 }
 
+type EditVersions_Multipart struct {
+	Multipart *ChangeMultipart `protobuf:"bytes,71,opt,name=multipart,proto3,oneof"`
+}
+
 type EditVersions_Rule struct {
 	Rule *SetVersioning `protobuf:"bytes,2,opt,name=rule,proto3,oneof"`
 }
@@ -1105,6 +1119,8 @@ type EditVersions_MoveDirectory struct {
 }
 
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
+
+func (*EditVersions_Multipart) isEditVersions_Kind() {}
 
 func (*EditVersions_Rule) isEditVersions_Kind() {}
 
@@ -1510,10 +1526,11 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x93\x03\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xd0\x03\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
-	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12/\n" +
+	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
+	"\tmultipart\x18G \x01(\v2\x1b.tiercel.v1.ChangeMultipartH\x00R\tmultipart\x12/\n" +
 	"\x04rule\x18\x02 \x01(\v2\x19.tiercel.v1.SetVersioningH\x00R\x04rule\x125\n" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
 	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
@@ -1589,13 +1606,14 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*Conditions)(nil),      // 27: tiercel.v1.Conditions
 	(*ComposeFile)(nil),     // 28: tiercel.v1.ComposeFile
 	(*ChangeBucket)(nil),    // 29: tiercel.v1.ChangeBucket
-	(*SetVersioning)(nil),   // 30: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 31: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 32: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 33: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 34: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),      // 35: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 36: tiercel.v1.ReaderPin
+	(*ChangeMultipart)(nil), // 30: tiercel.v1.ChangeMultipart
+	(*SetVersioning)(nil),   // 31: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 32: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 33: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 34: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 35: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),      // 36: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 37: tiercel.v1.ReaderPin
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	20, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -1628,27 +1646,28 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	28, // 27: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
 	20, // 28: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
 	29, // 29: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
-	30, // 30: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	31, // 31: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	32, // 32: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	33, // 33: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	34, // 34: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	20, // 35: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	35, // 36: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	20, // 37: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	23, // 38: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	24, // 39: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	20, // 40: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	36, // 41: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	20, // 42: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	19, // 43: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	20, // 44: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	36, // 45: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	30, // 30: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
+	31, // 31: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	32, // 32: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	33, // 33: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	34, // 34: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	35, // 35: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	20, // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	36, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	20, // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	23, // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	24, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	20, // 41: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	37, // 42: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	20, // 43: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	19, // 44: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	20, // 45: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	37, // 46: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -1665,6 +1684,7 @@ func file_messages_gateway_proto_init() {
 	file_messages_space_proto_init()
 	file_messages_gateway_proto_msgTypes[13].OneofWrappers = []any{
 		(*EditVersions_Bucket)(nil),
+		(*EditVersions_Multipart)(nil),
 		(*EditVersions_Rule)(nil),
 		(*EditVersions_Version)(nil),
 		(*EditVersions_Lifecycle)(nil),

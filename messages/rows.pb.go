@@ -352,7 +352,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{36, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40, 0}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -533,6 +533,308 @@ func (x *NamedBucket) GetRow() *BucketRow {
 	return nil
 }
 
+// multipart row: U/<tenant>\0<bucket>\0<name>. Only an upload of S3 has a bucket.
+// part row: P/<tenant>\0<bucket>\0<name>\0<id 16 hex>\0<part> -> FileRow
+// E/ has the key prefixes of the parts whose upload has ended, and which are not removed yet.
+type MultipartRow struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The attributes of the future file. Its version is the id of the upload, and it ages from the newest part.
+	File          *FileRow  `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	Path          string    `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"` // of the future file; empty for a link
+	Key           string    `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`   // of the future S3 object
+	Parts         int64     `protobuf:"varint,4,opt,name=parts,proto3" json:"parts,omitempty"`
+	SizeBytes     int64     `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	ChargedBytes  int64     `protobuf:"varint,6,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"` // sums of its parts
+	Assembly      *Assembly `protobuf:"bytes,7,opt,name=assembly,proto3" json:"assembly,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MultipartRow) Reset() {
+	*x = MultipartRow{}
+	mi := &file_messages_rows_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MultipartRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MultipartRow) ProtoMessage() {}
+
+func (x *MultipartRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MultipartRow.ProtoReflect.Descriptor instead.
+func (*MultipartRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MultipartRow) GetFile() *FileRow {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *MultipartRow) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *MultipartRow) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *MultipartRow) GetParts() int64 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
+}
+
+func (x *MultipartRow) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *MultipartRow) GetChargedBytes() int64 {
+	if x != nil {
+		return x.ChargedBytes
+	}
+	return 0
+}
+
+func (x *MultipartRow) GetAssembly() *Assembly {
+	if x != nil {
+		return x.Assembly
+	}
+	return nil
+}
+
+// The manifest of a future file, while it is built from the parts.
+type Assembly struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        []byte                 `protobuf:"bytes,1,opt,name=digest,proto3" json:"digest,omitempty"`      // of the chosen parts
+	Manifest      uint64                 `protobuf:"varint,2,opt,name=manifest,proto3" json:"manifest,omitempty"` // also the log index of the first step
+	Extents       uint64                 `protobuf:"varint,3,opt,name=extents,proto3" json:"extents,omitempty"`
+	SizeBytes     uint64                 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"` // so far
+	NextPart      uint32                 `protobuf:"varint,5,opt,name=next_part,json=nextPart,proto3" json:"next_part,omitempty"`
+	NextChunk     uint32                 `protobuf:"varint,6,opt,name=next_chunk,json=nextChunk,proto3" json:"next_chunk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assembly) Reset() {
+	*x = Assembly{}
+	mi := &file_messages_rows_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assembly) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assembly) ProtoMessage() {}
+
+func (x *Assembly) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assembly.ProtoReflect.Descriptor instead.
+func (*Assembly) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Assembly) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *Assembly) GetManifest() uint64 {
+	if x != nil {
+		return x.Manifest
+	}
+	return 0
+}
+
+func (x *Assembly) GetExtents() uint64 {
+	if x != nil {
+		return x.Extents
+	}
+	return 0
+}
+
+func (x *Assembly) GetSizeBytes() uint64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *Assembly) GetNextPart() uint32 {
+	if x != nil {
+		return x.NextPart
+	}
+	return 0
+}
+
+func (x *Assembly) GetNextChunk() uint32 {
+	if x != nil {
+		return x.NextChunk
+	}
+	return 0
+}
+
+// Names a multipart upload of a tenant, or one of its parts.
+type MultipartRef struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"` // 0: the upload that has the name now
+	Part          string                 `protobuf:"bytes,4,opt,name=part,proto3" json:"part,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MultipartRef) Reset() {
+	*x = MultipartRef{}
+	mi := &file_messages_rows_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MultipartRef) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MultipartRef) ProtoMessage() {}
+
+func (x *MultipartRef) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MultipartRef.ProtoReflect.Descriptor instead.
+func (*MultipartRef) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *MultipartRef) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *MultipartRef) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MultipartRef) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *MultipartRef) GetPart() string {
+	if x != nil {
+		return x.Part
+	}
+	return ""
+}
+
+type ListedUpload struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ref           *MultipartRef          `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	Row           *MultipartRow          `protobuf:"bytes,2,opt,name=row,proto3" json:"row,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedUpload) Reset() {
+	*x = ListedUpload{}
+	mi := &file_messages_rows_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedUpload) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedUpload) ProtoMessage() {}
+
+func (x *ListedUpload) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedUpload.ProtoReflect.Descriptor instead.
+func (*ListedUpload) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListedUpload) GetRef() *MultipartRef {
+	if x != nil {
+		return x.Ref
+	}
+	return nil
+}
+
+func (x *ListedUpload) GetRow() *MultipartRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
 // Where a piece of a file is: one record in one volume.
 type Extent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -548,7 +850,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -560,7 +862,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[2]
+	mi := &file_messages_rows_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -573,7 +875,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{2}
+	return file_messages_rows_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Extent) GetVolume() uint64 {
@@ -658,7 +960,7 @@ type FileRow struct {
 
 func (x *FileRow) Reset() {
 	*x = FileRow{}
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -670,7 +972,7 @@ func (x *FileRow) String() string {
 func (*FileRow) ProtoMessage() {}
 
 func (x *FileRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[3]
+	mi := &file_messages_rows_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -683,7 +985,7 @@ func (x *FileRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileRow.ProtoReflect.Descriptor instead.
 func (*FileRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{3}
+	return file_messages_rows_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *FileRow) GetVersion() uint64 {
@@ -891,7 +1193,7 @@ type Digests struct {
 
 func (x *Digests) Reset() {
 	*x = Digests{}
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +1205,7 @@ func (x *Digests) String() string {
 func (*Digests) ProtoMessage() {}
 
 func (x *Digests) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[4]
+	mi := &file_messages_rows_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +1218,7 @@ func (x *Digests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Digests.ProtoReflect.Descriptor instead.
 func (*Digests) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{4}
+	return file_messages_rows_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Digests) GetMd5() []byte {
@@ -982,7 +1284,7 @@ type ObjectLock struct {
 
 func (x *ObjectLock) Reset() {
 	*x = ObjectLock{}
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1296,7 @@ func (x *ObjectLock) String() string {
 func (*ObjectLock) ProtoMessage() {}
 
 func (x *ObjectLock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[5]
+	mi := &file_messages_rows_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1309,7 @@ func (x *ObjectLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObjectLock.ProtoReflect.Descriptor instead.
 func (*ObjectLock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{5}
+	return file_messages_rows_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ObjectLock) GetMode() uint32 {
@@ -1057,7 +1359,7 @@ type LockRule struct {
 
 func (x *LockRule) Reset() {
 	*x = LockRule{}
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1371,7 @@ func (x *LockRule) String() string {
 func (*LockRule) ProtoMessage() {}
 
 func (x *LockRule) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[6]
+	mi := &file_messages_rows_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1384,7 @@ func (x *LockRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockRule.ProtoReflect.Descriptor instead.
 func (*LockRule) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{6}
+	return file_messages_rows_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LockRule) GetMode() uint32 {
@@ -1125,7 +1427,7 @@ type LinkStamp struct {
 
 func (x *LinkStamp) Reset() {
 	*x = LinkStamp{}
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1439,7 @@ func (x *LinkStamp) String() string {
 func (*LinkStamp) ProtoMessage() {}
 
 func (x *LinkStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[7]
+	mi := &file_messages_rows_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1452,7 @@ func (x *LinkStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp.ProtoReflect.Descriptor instead.
 func (*LinkStamp) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LinkStamp) GetLink() uint64 {
@@ -1227,7 +1529,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1541,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[8]
+	mi := &file_messages_rows_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1554,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{8}
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -1281,7 +1583,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1595,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[9]
+	mi := &file_messages_rows_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1608,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{9}
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -1397,7 +1699,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1711,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[10]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1724,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{10}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -1482,7 +1784,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1796,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[11]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1809,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{11}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -1689,7 +1991,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1701,7 +2003,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1714,7 +2016,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -1791,7 +2093,7 @@ type FileLimit struct {
 
 func (x *FileLimit) Reset() {
 	*x = FileLimit{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +2105,7 @@ func (x *FileLimit) String() string {
 func (*FileLimit) ProtoMessage() {}
 
 func (x *FileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +2118,7 @@ func (x *FileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
 func (*FileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FileLimit) GetFiles() int64 {
@@ -1847,7 +2149,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +2161,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +2174,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -1914,7 +2216,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2228,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2241,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -1973,7 +2275,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2287,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2300,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -2047,7 +2349,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2361,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2374,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -2105,7 +2407,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2419,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2432,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -2195,7 +2497,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2509,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2522,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -2261,7 +2563,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2575,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2588,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -2317,7 +2619,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2631,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2644,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -2393,7 +2695,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2405,7 +2707,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2418,7 +2720,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *IdempotencyRow) GetKey() string {
@@ -2470,7 +2772,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2784,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2797,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2639,7 +2941,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2953,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2966,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -2750,7 +3052,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +3064,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +3077,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -2967,7 +3269,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2979,7 +3281,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2992,7 +3294,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -3040,7 +3342,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3052,7 +3354,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3065,7 +3367,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -3110,7 +3412,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3122,7 +3424,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3135,7 +3437,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -3260,7 +3562,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3574,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3587,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -3330,7 +3632,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3342,7 +3644,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3355,7 +3657,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3520,7 +3822,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3532,7 +3834,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3545,7 +3847,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3693,7 +3995,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3705,7 +4007,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3718,7 +4020,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{32}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -3755,7 +4057,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3767,7 +4069,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3780,7 +4082,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+	return file_messages_rows_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -3826,7 +4128,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3838,7 +4140,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3851,7 +4153,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+	return file_messages_rows_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -3927,7 +4229,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3939,7 +4241,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3952,7 +4254,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{35}
+	return file_messages_rows_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -4072,7 +4374,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4386,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4399,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{36}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -4124,7 +4426,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4136,7 +4438,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4149,7 +4451,7 @@ func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStamp_Seen.ProtoReflect.Descriptor instead.
 func (*LinkStamp_Seen) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{7, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{11, 0}
 }
 
 func (x *LinkStamp_Seen) GetOrigin() uint64 {
@@ -4177,7 +4479,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4491,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4504,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -4240,7 +4542,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4252,7 +4554,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4265,7 +4567,7 @@ func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *IdempotencyRow_Write) GetItem() uint32 {
@@ -4332,7 +4634,33 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\vNamedBucket\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
-	"\x03row\x18\x03 \x01(\v2\x15.tiercel.v1.BucketRowR\x03row\"\xbf\x01\n" +
+	"\x03row\x18\x03 \x01(\v2\x15.tiercel.v1.BucketRowR\x03row\"\xe9\x01\n" +
+	"\fMultipartRow\x12'\n" +
+	"\x04file\x18\x01 \x01(\v2\x13.tiercel.v1.FileRowR\x04file\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x14\n" +
+	"\x05parts\x18\x04 \x01(\x03R\x05parts\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x05 \x01(\x03R\tsizeBytes\x12#\n" +
+	"\rcharged_bytes\x18\x06 \x01(\x03R\fchargedBytes\x120\n" +
+	"\bassembly\x18\a \x01(\v2\x14.tiercel.v1.AssemblyR\bassembly\"\xb3\x01\n" +
+	"\bAssembly\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\fR\x06digest\x12\x1a\n" +
+	"\bmanifest\x18\x02 \x01(\x04R\bmanifest\x12\x18\n" +
+	"\aextents\x18\x03 \x01(\x04R\aextents\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x04 \x01(\x04R\tsizeBytes\x12\x1b\n" +
+	"\tnext_part\x18\x05 \x01(\rR\bnextPart\x12\x1d\n" +
+	"\n" +
+	"next_chunk\x18\x06 \x01(\rR\tnextChunk\"^\n" +
+	"\fMultipartRef\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04part\x18\x04 \x01(\tR\x04part\"f\n" +
+	"\fListedUpload\x12*\n" +
+	"\x03ref\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x03ref\x12*\n" +
+	"\x03row\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRowR\x03row\"\xbf\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -4824,7 +5152,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -4834,103 +5162,111 @@ var file_messages_rows_proto_goTypes = []any{
 	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
 	(*BucketRow)(nil),            // 6: tiercel.v1.BucketRow
 	(*NamedBucket)(nil),          // 7: tiercel.v1.NamedBucket
-	(*Extent)(nil),               // 8: tiercel.v1.Extent
-	(*FileRow)(nil),              // 9: tiercel.v1.FileRow
-	(*Digests)(nil),              // 10: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 11: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 12: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 13: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),          // 14: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 15: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 16: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 17: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 18: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 19: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 20: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 21: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 22: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 23: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 24: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 25: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 26: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 27: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 28: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 29: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 30: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 31: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 32: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 33: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 34: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 35: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 36: tiercel.v1.Settings
-	(*JobRow)(nil),               // 37: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 38: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 39: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 40: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 41: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 42: tiercel.v1.StagingRow
-	nil,                          // 43: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 44: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 45: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 46: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 47: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),         // 48: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),      // 49: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 50: tiercel.v1.BackupPin
-	(*Release)(nil),              // 51: tiercel.v1.Release
+	(*MultipartRow)(nil),         // 8: tiercel.v1.MultipartRow
+	(*Assembly)(nil),             // 9: tiercel.v1.Assembly
+	(*MultipartRef)(nil),         // 10: tiercel.v1.MultipartRef
+	(*ListedUpload)(nil),         // 11: tiercel.v1.ListedUpload
+	(*Extent)(nil),               // 12: tiercel.v1.Extent
+	(*FileRow)(nil),              // 13: tiercel.v1.FileRow
+	(*Digests)(nil),              // 14: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 15: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 16: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 17: tiercel.v1.LinkStamp
+	(*ManifestRow)(nil),          // 18: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 19: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 20: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 21: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 22: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 23: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 24: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 25: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 26: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 27: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 28: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 29: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 30: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 31: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 32: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 33: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 34: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 35: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 36: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 37: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 38: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 39: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 40: tiercel.v1.Settings
+	(*JobRow)(nil),               // 41: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 42: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 43: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 44: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 45: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 46: tiercel.v1.StagingRow
+	nil,                          // 47: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 48: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 49: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 50: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 51: tiercel.v1.CommandResult.DetailsEntry
+	(*ReleaseLease)(nil),         // 52: tiercel.v1.ReleaseLease
+	(*LifecycleTotals)(nil),      // 53: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 54: tiercel.v1.BackupPin
+	(*Release)(nil),              // 55: tiercel.v1.Release
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	6,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
-	8,  // 1: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	43, // 2: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	10, // 3: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	13, // 4: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	11, // 5: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	48, // 6: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	44, // 7: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	13, // 8: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	8,  // 9: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 10: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	15, // 11: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	16, // 12: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	35, // 13: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	35, // 14: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	20, // 15: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	19, // 16: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	21, // 17: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 18: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	12, // 19: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	45, // 20: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	21, // 21: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	49, // 22: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	49, // 23: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	26, // 24: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	41, // 25: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	46, // 26: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 27: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	30, // 28: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 29: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 30: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	40, // 31: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	39, // 32: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	36, // 33: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	34, // 34: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	35, // 35: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	33, // 36: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	35, // 37: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	50, // 38: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	32, // 39: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 40: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 41: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	38, // 42: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	47, // 43: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	51, // 44: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 45: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	13, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
+	9,  // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
+	10, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
+	8,  // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
+	12, // 5: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	47, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	14, // 7: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	17, // 8: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	15, // 9: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	52, // 10: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
+	48, // 11: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	17, // 12: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	12, // 13: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 14: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	19, // 15: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	20, // 16: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	39, // 17: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	39, // 18: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	24, // 19: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	23, // 20: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	25, // 21: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 22: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	16, // 23: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	49, // 24: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	25, // 25: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	53, // 26: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	53, // 27: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	30, // 28: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	45, // 29: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	50, // 30: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 31: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	34, // 32: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 33: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 34: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	44, // 35: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	43, // 36: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	40, // 37: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	38, // 38: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	39, // 39: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	37, // 40: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	39, // 41: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	54, // 42: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	36, // 43: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 44: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 45: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	42, // 46: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	51, // 47: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	55, // 48: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 49: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -4942,14 +5278,14 @@ func file_messages_rows_proto_init() {
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()
 	file_messages_space_proto_init()
-	file_messages_rows_proto_msgTypes[5].OneofWrappers = []any{}
+	file_messages_rows_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   42,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,6 +17,7 @@ type files struct {
 		Page(*messages.List) *messages.ListReply
 		Cluster() *messages.ClusterRow
 		Version(tenant, path string, id uint64) *messages.FileRow
+		Part(tenant string, ref *messages.MultipartRef) *messages.FileRow
 		Newest(tenant, path string) *messages.FileRow
 		Manifest(id, first uint64, most int) []*messages.Extent
 		Volume(id uint64) (*messages.VolumeRow, bool)
@@ -140,6 +141,9 @@ func (c files) locations(rows []*messages.VolumeRow) []*messages.NodeLocation {
 func (c files) manifest(m *messages.ReadManifest) *messages.ReadManifestReply {
 	reply := &messages.ReadManifestReply{Header: messages.ReplyHeader(m.Header)}
 	row := c.cat.Version(m.Tenant, m.Path, m.VersionId)
+	if m.Part != nil {
+		row = c.cat.Part(m.Tenant, m.Part)
+	}
 	if row == nil || row.Version != m.Version || row.Manifest == 0 {
 		reply.Error = messages.FromError(model.Errorf(model.CodeNotFound, "read manifest",
 			"version %d of %s is gone; it was overwritten, moved or deleted while it was being read",

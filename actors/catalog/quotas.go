@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
 
@@ -19,6 +20,9 @@ func (c *Catalog) quotaUsage(m *messages.QuotaStand) *messages.QuotaStandReply {
 	r := &messages.QuotaStandReply{Header: messages.ReplyHeader(m.Header)}
 	for _, w := range m.Writes {
 		row, more := c.cat.Raises(w.Tenant, w.Path, w.Tier, w.Bytes)
+		if w.Part != nil {
+			more -= quota.Charged(c.cat.Part(w.Tenant, w.Part)).Bytes
+		}
 		r.Writes = append(r.Writes, &messages.QuotaAnswer{
 			Limited: row.GetLimited(), LimitBytes: row.GetLimitBytes(), UsedBytes: row.GetUsedBytes(), MoreBytes: more,
 		})

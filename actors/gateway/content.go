@@ -87,6 +87,7 @@ func (g *Gateway) flushBegin(ctx *runtime.Context) {
 		o.began = o.since
 		item := &messages.BeginItem{
 			Item: o.id, Tier: o.file.Tier, Bytes: uint64(len(o.body)), Tenant: o.file.Tenant, Avoid: o.avoid,
+			Part: o.file.Part,
 			Path: o.file.Path, Write: o.write, WriteBytes: o.needs, Upload: o.upload.inLog(), Batch: o.batch,
 			ReserveOnly: o.opening,
 		}

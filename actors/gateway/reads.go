@@ -130,7 +130,7 @@ func (g *Gateway) checkList(ctx *runtime.Context, m *messages.List) error {
 	if err := model.CheckTenant(m.Tenant); err != nil {
 		return err
 	}
-	if m.Of == messages.List_BUCKETS { // names are not paths
+	if m.Of == messages.List_BUCKETS || m.Of == messages.List_UPLOADS { // names are not paths
 		return model.CheckStoredPrefix("/" + m.Prefix)
 	}
 	return model.CheckStoredPrefix(m.Prefix)

@@ -91,7 +91,8 @@ func (g *Gateway) open(ctx *runtime.Context, from *actor.PID, h *messages.Header
 	g.uploads[u.id] = u
 	o := &op{
 		upload: u, opening: true, lanes: []string{uploadLane(u)}, write: u.id, needs: file.SizeBytes,
-		file: &messages.FileAttributes{Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked},
+		file: &messages.FileAttributes{Tenant: file.Tenant, Path: file.Path, TierAsked: file.TierAsked,
+			Part: file.Part},
 		reply: func(g *Gateway, ctx *runtime.Context, o *op, _ *messages.CommandResult, err error) {
 			if u.lastActive = ctx.Now(); err != nil {
 				u.failed = true // the sweep drops it and releases any reservation
@@ -147,7 +148,9 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	u.lastActive = ctx.Now()
 	o.upload, o.lanes = u, []string{uploadLane(u)}
 	o.write, o.needs = u.id, max(u.file.SizeBytes, u.bytes+uint64(len(m.Body)))
-	o.file = &messages.FileAttributes{Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked}
+	o.file = &messages.FileAttributes{
+		Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked, Part: u.file.Part,
+	}
 	o.build = func(o *op) *messages.Command {
 		if u.failed {
 			return nil

@@ -147,7 +147,7 @@ func (g *Gateway) onMove(ctx *runtime.Context, m *messages.Move) {
 		checkName(m.Tenant, m.From), model.CheckStoredPath(m.To))
 }
 
-// onCompose creates a file from the content of other files.
+// onCompose creates a file from the parts of an upload.
 func (g *Gateway) onCompose(ctx *runtime.Context, m *messages.Compose) {
 	file := m.Compose.GetFile()
 	cmd := &messages.Command{Kind: &messages.Command_ComposeFile{ComposeFile: m.Compose}}
@@ -172,6 +172,11 @@ func (g *Gateway) onEditVersions(ctx *runtime.Context, m *messages.EditVersions)
 	if move := m.GetMoveDirectory(); move != nil {
 		cmd := &messages.Command{Kind: &messages.Command_MoveDirectory{MoveDirectory: move}}
 		g.admitChecked(ctx, m.Header, mutation(cmd, move.Tenant, move.From, move.To), release.CheckMove(move))
+		return
+	}
+	if change := m.GetMultipart(); change != nil {
+		cmd := &messages.Command{Kind: &messages.Command_ChangeMultipart{ChangeMultipart: change}}
+		g.admitChecked(ctx, m.Header, mutation(cmd, change.Tenant), checkFits("upload", change))
 		return
 	}
 	if change := m.GetBucket(); change != nil {

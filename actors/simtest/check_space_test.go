@@ -123,7 +123,8 @@ func (w *spaceWorld) checkStoredOnce() {
 	c, stored, seen := w.a.newestCatalog(), map[*payload]int{}, map[recordAddress]bool{}
 	for _, named := range allExtents(c) {
 		e := named.Extent
-		if named.Tenant != clientTenant || model.InRecordsDir(named.Path) || seen[recordAddress{e.Volume, e.Offset}] {
+		if named.Tenant != clientTenant || named.Upload != 0 || model.InRecordsDir(named.Path) ||
+			seen[recordAddress{e.Volume, e.Offset}] {
 			continue
 		}
 		seen[recordAddress{e.Volume, e.Offset}] = true

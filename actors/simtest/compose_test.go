@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -8,9 +10,66 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/model"
+	"tiercel/internal/multipart"
 	"tiercel/internal/recovery"
 	"tiercel/messages"
 )
+
+func uploadsIn(c *rules.Catalog) []*messages.ListedUpload {
+	return c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: clientTenant}).Uploads
+}
+
+func (p *probe) beginUpload(name, path string, tier model.Tier) *multipart.Upload {
+	u := &multipart.Upload{Store: p.outsideEdge(), Tenant: clientTenant, Name: name}
+	_, err := u.Begin(p.t.Context(), multipart.Target{File: &messages.FileAttributes{Path: path, Tier: uint32(tier)}})
+	require.NoError(p.t, err)
+	return u
+}
+
+// putPart returns the row of the part, or nil if the upload has ended.
+func (p *probe) putPart(u *multipart.Upload, name, value string) *messages.FileRow {
+	body := blob(value, 100)
+	p.story.values.add(value, body)
+	row, err := u.PutPart(p.t.Context(), name, &model.PutRequest{Size: 100, Body: bytes.NewReader(body)})
+	if !errors.Is(err, multipart.ErrNoUpload) {
+		require.NoError(p.t, err)
+	}
+	return row
+}
+
+// sendParts begins an upload, stores its parts, and returns the command that makes the value "whole of DIR" of them.
+func (p *probe) sendParts(dir string, tier model.Tier) (*multipart.Upload, *messages.ComposeFile) {
+	u := p.beginUpload(dir[1:], dir+"/whole", tier)
+	compose := &messages.ComposeFile{Upload: u.Ref(""), File: multipart.FileOf(u.Row)}
+	var whole []byte
+	for i := range 6 {
+		name := fmt.Sprint(i)
+		version := p.putPart(u, name, dir+name).Version
+		compose.Parts = append(compose.Parts, &messages.ComposePart{Name: name, Version: version})
+		whole = append(whole, blob(dir+name, 100)...)
+	}
+	compose.File.Tenant, compose.File.SizeBytes, compose.File.Crc32C = clientTenant, uint64(len(whole)), crcOf(whole)
+	p.story.values.add("whole of "+dir, whole)
+	return u, compose
+}
+
+func TestStory_AnUploadOfALostPartOfTheLogCanBeCompleted(t *testing.T) {
+	c := newForgetfulCluster(t, 1273)
+	c.putMany("before", 3)
+	c.story.world.Run(time.Second)
+	c.beginLostPeriod()
+	u, _ := c.sendParts("/models", model.TierCritical)
+	c.replayLostPeriod()
+	u.Store = c.outsideEdge()
+	_, err := u.Complete(t.Context(), multipart.Completion{
+		Path:   "/models/whole",
+		Choose: func(_ *messages.FileAttributes, all multipart.Parts) (multipart.Parts, error) { return all, nil },
+	})
+	require.NoError(t, err)
+	assert.Equal(t, "whole of /models", c.value("/models/whole"))
+}
 
 // Parts that were stored one by one become one file while the master dies, and somebody stores one of them again. The
 // file is all of them or is not there, and a part is never lost with it.
@@ -21,28 +80,16 @@ func TestStory_AFileComposedOfOthersIsWholeOrAbsent(t *testing.T) {
 		p.story.world.Run(2 * time.Second)
 		master := p.story.master()
 		p.host = p.story.other(master)
-		var whole []byte
-		compose := &messages.ComposeFile{
-			Directory: "/models/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: "/models/whole"},
-		}
-		for i := range 4 {
-			name := fmt.Sprint(i)
-			r := p.put("/models/parts/"+name, name, nil)
-			require.Nil(t, r.Error)
-			compose.Parts = append(compose.Parts, &messages.ComposePart{Name: name, Version: r.Result.Version})
-			whole, compose.File.Tier = append(whole, blob(name, 100)...), r.Row.Tier
-		}
-		compose.File.SizeBytes, compose.File.Crc32C = uint64(len(whole)), crcOf(whole)
-		p.story.values.add("whole", whole)
+		u, compose := p.sendParts("/models", model.TierCritical)
 
 		replaced := number%3 == 2
 		if number%6 == 5 {
-			require.Nil(t, p.put("/models/parts/1", "another", nil).Error)
+			p.putPart(u, "1", "another")
 		}
 		p.send(gatewayPath, &messages.Compose{Header: p.header(), Compose: compose, IdempotencyKey: "once"})
 		if replaced {
 			p.story.world.Run(time.Duration(number) * 100 * time.Microsecond)
-			require.Nil(t, p.put("/models/parts/1", "another", nil).Error)
+			p.putPart(u, "1", "another")
 		} else {
 			p.story.world.Run(time.Duration(number) * 300 * time.Microsecond)
 			master.turnOff(number%2 == 0)
@@ -52,16 +99,14 @@ func TestStory_AFileComposedOfOthersIsWholeOrAbsent(t *testing.T) {
 		})
 		if result.Error == nil {
 			composed++
-			assert.Equal(t, "whole", p.value("/models/whole"))
-			assert.Empty(t, p.value("/models/parts/0"))
+			assert.Equal(t, "whole of /models", p.value("/models/whole"))
+			assert.ErrorIs(t, u.Find(t.Context()), multipart.ErrNoUpload)
 		} else {
 			refused++
 			require.True(t, replaced, "%d: %v", number, result.Error)
 			assert.Empty(t, p.value("/models/whole"))
-			assert.Equal(t, "0", p.value("/models/parts/0"))
-		}
-		if replaced {
-			assert.Equal(t, "another", p.value("/models/parts/1"))
+			require.NoError(t, u.Find(t.Context()))
+			assert.EqualValues(t, len(compose.Parts), u.Row.Parts)
 		}
 		if !master.node.Up() {
 			master.turnOn()
@@ -79,20 +124,8 @@ func TestStory_AFileComposedInALostPartOfTheLogIsMadeAgain(t *testing.T) {
 		c := newForgetfulCluster(t, 1270+number)
 		c.putMany("before", 3)
 		var composed []*messages.ComposeFile
-		for _, dir := range []string{"/models", "/cache"} { // with all copies, and with one
-			compose := &messages.ComposeFile{
-				Directory: dir + "/parts", File: &messages.FileAttributes{Tenant: clientTenant, Path: dir + "/whole"},
-			}
-			var whole []byte
-			for i := range 6 {
-				name := fmt.Sprint(i)
-				r := c.put(compose.Directory+"/"+name, dir+name, nil)
-				require.Nil(t, r.Error)
-				compose.Parts = append(compose.Parts, &messages.ComposePart{Name: name, Version: r.Result.Version})
-				whole, compose.File.Tier = append(whole, blob(dir+name, 100)...), r.Row.Tier
-			}
-			compose.File.SizeBytes, compose.File.Crc32C = uint64(len(whole)), crcOf(whole)
-			c.story.values.add("whole of "+dir, whole)
+		for i, dir := range []string{"/models", "/cache"} { // with all copies, and with one
+			_, compose := c.sendParts(dir, []model.Tier{model.TierCritical, model.TierRebuildable}[i])
 			composed = append(composed, compose)
 		}
 		c.story.world.Run(time.Second)
@@ -111,7 +144,7 @@ func TestStory_AFileComposedInALostPartOfTheLogIsMadeAgain(t *testing.T) {
 		require.NoError(t, err)
 		for _, dir := range []string{"/models", "/cache"} {
 			assert.Equal(t, "whole of "+dir, c.value(dir+"/whole"), "%d: %+v", number, done)
-			assert.Empty(t, c.value(dir+"/parts/0"))
+			assert.Empty(t, uploadsIn(c.story.master().catalog))
 		}
 		require.Empty(t, c.story.bad)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -86,8 +85,7 @@ func TestLink_AfterAChangeOfMasterTheCurrentVersionArrivesAndNoPartsRemain(t *te
 					w.until("the current version arrives", func() bool { return to.current("file") == want })
 					require.Less(t, w.world.Elapsed()-began, 30*time.Second)
 					w.endsWith(files)
-					left, _, _ := to.newestCatalog().List(clientTenant, model.RecordsDir, "", "", model.MaxListLimit)
-					require.Zero(t, len(left), "parts of the old version remain")
+					require.Empty(t, uploadsIn(to.newestCatalog()), "parts of the old version remain")
 				})
 			})
 		}

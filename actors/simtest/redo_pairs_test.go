@@ -57,7 +57,7 @@ func TestStory_AReplayedFileKeepsItsLock(t *testing.T) {
 func TestStory_ChangesOfBucketsAreReplayed(t *testing.T) {
 	c := newForgetfulCluster(t, 1732)
 	set := func(name string, row *messages.BucketRow) {
-		require.NoError(t, c.edgeOf(c.master).ChangeBucket(t.Context(),
+		require.NoError(t, c.outsideEdge().ChangeBucket(t.Context(),
 			&messages.ChangeBucket{Tenant: clientTenant, Name: name, Row: row}))
 	}
 	for _, name := range []string{"changed", "deleted", "same"} {
@@ -87,10 +87,8 @@ func TestStory_ThePartsOfALinkDoNotBlockAReplay(t *testing.T) {
 	require.NoError(t, err)
 	c.story.world.Run(time.Second)
 	c.beginLostPeriod()
-	id := link.UploadID(linkedDir + "large")
-	for _, path := range []string{model.UploadsDir + id, model.PartsDir + id + "/0", "/models/new"} {
-		require.Nil(t, c.put(path, path, nil).Error)
-	}
+	c.putPart(c.beginUpload(link.UploadID(linkedDir+"large"), "", model.TierCritical), "0", "part")
+	require.Nil(t, c.put("/models/new", "/models/new", nil).Error)
 	c.replayLostPeriod()
 	assert.Equal(t, "/models/new", c.value("/models/new"))
 }

@@ -66,6 +66,14 @@ func (p *probe) edgeOf(h *host) *edge.Client {
 	})
 }
 
+// outsideEdge is a client of the gateway of the probe's host. It cannot read content.
+func (p *probe) outsideEdge() *edge.Client {
+	return edge.New(edge.Config{
+		Asker: asker{p}, Gateway: p.rt.Peer(p.host.name, messages.GatewayPath), BodyCredit: 64 << 20,
+		StepTimeout: time.Minute, Ready: func() (bool, string) { return true, "" }, Reads: fetch.Config{Env: asker{p}},
+	})
+}
+
 // fewChanges is a cluster that takes only so many changes.
 type fewChanges struct {
 	*edge.Client

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
 
@@ -126,20 +127,18 @@ func (w *spaceWorld) multipart(path string, parts, partBytes int) *fileRequest {
 // sendParts begins a multipart upload, stores its parts, and returns the command that completes it.
 func (w *spaceWorld) sendParts(n *siteNode, f *modelFile, p *payload, partBytes int) (*messages.ComposeFile, error) {
 	w.uploads++
-	id := fmt.Sprint(w.uploads)
-	record, err := n.putBytes(model.PutRequest{Path: model.UploadsDir + id}, nil)
+	u := &multipart.Upload{Store: n.edge, Tenant: clientTenant, Name: fmt.Sprint(w.uploads)}
+	_, err := u.Begin(n.ctx, multipart.Target{File: &messages.FileAttributes{Path: f.path, Tier: uint32(f.dir.tier)}})
 	if err != nil {
 		return nil, err
 	}
-	compose := &messages.ComposeFile{Directory: model.PartsDir + id, File: &messages.FileAttributes{
+	compose := &messages.ComposeFile{Upload: u.Ref(""), File: &messages.FileAttributes{
 		Tenant: clientTenant, Path: f.path, Tier: uint32(f.dir.tier), SizeBytes: uint64(len(p.body)), Crc32C: p.crc,
-		Conditions: &messages.Conditions{Source: model.UploadsDir + id, SourceVersion: record.Version},
 	}}
 	for body := range slices.Chunk(p.body, partBytes) {
-		name := fmt.Sprint(len(compose.Parts))
+		name := multipart.PartName(int32(len(compose.Parts)))
 		part, err := n.putBytes(model.PutRequest{
-			Path: compose.Directory + "/" + name, Placed: f.dir.tier, Source: model.UploadsDir + id,
-			SourceVersion: record.Version,
+			Path: u.Ref(name).Label(), Placed: f.dir.tier, Part: &model.Part{Upload: u.Name, Name: name},
 		}, body)
 		if err != nil {
 			return nil, err

@@ -219,9 +219,6 @@ func (w *spaceWorld) compare(what string, page *messages.ListReply, began time.D
 // overdue returns a row that the rules have yet to remove or move, or "".
 func (r *reference) overdue(files []*messages.ListedFile) string {
 	for _, f := range files {
-		if model.InRecordsDir(f.Path) {
-			return "an abandoned upload has not expired: " + f.Path
-		}
 		switch d := r.dirOf(f.Path); {
 		case f.Row.DeleteMarker:
 		case f.Row.Old() && d.keep != 0, !f.Row.Old() && d.expire != 0:

@@ -21,6 +21,9 @@ func (w *spaceWorld) settle() {
 		if err := w.a.try(func(n *siteNode) (err error) { files, err = w.audit(n); return err }); err != nil {
 			return err.Error()
 		}
+		if left := uploadsIn(w.a.newestCatalog()); len(left) > 0 {
+			return "an abandoned upload has not expired: " + left[0].Row.Path
+		}
 		if what := w.model.overdue(files); what != "" {
 			return what + "; volumes " + describeVolumes(w.a.newestCatalog())
 		}

@@ -119,30 +119,30 @@ func TestStory_AMultipartUploadEndsOnceAndLeavesNothingBehind(t *testing.T) {
 	require.Nil(t, ask[*messages.ChangeClusterReply](p, gatewayPath,
 		&messages.ChangeSettings{Header: p.header(), Settings: settings}).Error)
 	p.story.world.Run(90 * time.Second)
-	left, _ := p.valuesOf(&messages.List{Prefix: model.RecordsDir})
-	assert.Empty(t, left, "parts are left")
+	assert.Empty(t, uploadsIn(p.story.master().catalog), "parts are left")
 }
 
 // beginRace stores an upload with two parts. It returns a complete for each, an abort, and a further part.
 func (p *probe) beginRace(path, id string) (requests []messages.Headed) {
-	record := p.put(model.UploadsDir+id, "record", nil)
-	open := &messages.Conditions{Source: model.UploadsDir + id, SourceVersion: record.Result.Version}
+	u := p.beginUpload(id, path, model.TierCritical)
 	for _, name := range []string{"1", "2"} {
-		row := p.put(model.PartsDir+id+"/"+name, name, open).Row
+		row := p.putPart(u, name, name)
 		requests = append(requests, &messages.Compose{Header: p.header(), Compose: &messages.ComposeFile{
-			Directory: model.PartsDir + id, Parts: []*messages.ComposePart{{Name: name, Version: row.Version}},
+			Upload: u.Ref(""), Parts: []*messages.ComposePart{{Name: name, Version: row.Version}},
 			File: &messages.FileAttributes{
 				Tenant: clientTenant, Path: path, Tier: row.Tier, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C,
-				Conditions: open,
 			},
 		}})
 	}
 	late := blob("1", 100)
 	return append(requests,
-		&messages.Delete{Header: p.header(), Tenant: clientTenant, Path: open.Source},
+		&messages.EditVersions{Header: p.header(), Kind: &messages.EditVersions_Multipart{
+			Multipart: &messages.ChangeMultipart{
+				Tenant: clientTenant, Upload: u.Ref(""), Action: messages.ChangeMultipart_ABORT,
+			},
+		}},
 		&messages.Put{Header: p.header(), Body: late, File: &messages.FileAttributes{
-			Tenant: clientTenant, Path: model.PartsDir + id + "/3", SizeBytes: 100, Crc32C: crcOf(late),
-			Conditions: open,
+			Tenant: clientTenant, Path: u.Ref("3").Label(), Part: u.Ref("3"), SizeBytes: 100, Crc32C: crcOf(late),
 		}})
 }
 

@@ -10,7 +10,6 @@ import (
 	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
-	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -156,12 +155,9 @@ func (c *Catalog) derive(key, before, after string) {
 			c.state.ScheduleWaiting(key)
 		} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); model.StagingOf(path) != "" {
 			c.state.RenewStaging(tenant, path, c.state.FileAt(key).GetAgesFromMs())
-		} else if strings.HasPrefix(path, model.UploadsDir) { // each part stores the record again
-			record := c.state.FileAt(key)
-			c.state.RenewStaging(tenant, lifecycle.TargetOf(record), record.GetAgesFromMs())
 		}
 	}
-	if strings.HasPrefix(key, table.Stagings.Prefix) {
+	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) {
 		c.state.Schedule(key)
 	}
 }

@@ -25,7 +25,7 @@ func (f *frame) eachChangedFile(fn func(tree, lifecycle.Rules, lifecycle.File)) 
 		rules[tenant] = append(rules[tenant], rows[key])
 	}
 	for name, change := range f.changes {
-		if row, isFile := change.before.(*messages.FileRow); isFile {
+		if row, isFile := change.before.(*messages.FileRow); isFile && name[0] == 'f' {
 			key, _, _ := strings.Cut(name[len("f/"):], "\x01")
 			tenant, path := namespace.SplitFileKey(key)
 			rule, _ := f.tree(tenant).rules(path)
@@ -41,7 +41,7 @@ func (f *frame) evict(m *messages.Evict) {
 		for _, x := range withContent(file.Row, f.valueBefore).Extents {
 			f.may(volumeKey(x.Volume), "evicted_at")
 			for _, need := range m.Needs {
-				if rules.Plan(file, 0).EvictRank != 0 && model.StagingOf(file.Path) == "" &&
+				if rules.Plan(file).EvictRank != 0 && model.StagingOf(file.Path) == "" &&
 					f.volume(x.Volume).MemberOn(need.Node) != nil {
 					t.edit(file.Path, "-")
 					if l, linked := t.linkOver(file.Path); linked {
@@ -64,11 +64,12 @@ func (f *frame) expire() {
 	}
 	f.expireLinkRows()
 	f.expireStagings()
+	f.expireUploads()
 	f.eachChangedFile(tree.expireFile)
 }
 
 func (t tree) expireFile(rules lifecycle.Rules, file lifecycle.File) {
-	path, row, uploadSeconds := file.Path, file.Row, t.cluster().Settings.GetUploadExpirySeconds()
+	path, row := file.Path, file.Row
 	if place, ok := release.Parse(path); ok {
 		t.expireRelease(place, rules.For(place.Directory).KeepReleases)
 		return
@@ -76,12 +77,7 @@ func (t tree) expireFile(rules lifecycle.Rules, file lifecycle.File) {
 	if model.StagingOf(path) != "" {
 		return
 	}
-	at, record := rules.Plan(file, uploadSeconds).RemoveAt, ""
-	if rest, isPart := strings.CutPrefix(path, model.PartsDir); isPart {
-		id, _, _ := strings.Cut(rest, "/")
-		record = model.UploadsDir + id
-	}
-	if _, waits := t.ix.rows[t.key("f/", record)]; waits || at == 0 || at > t.runningMs() {
+	if at := rules.Plan(file).RemoveAt; at == 0 || at > t.runningMs() {
 		return
 	}
 	if row.Old() {

@@ -16,7 +16,7 @@ import (
 
 // rowTypes has the message of each table, by the first byte of its keys. Other rows have the single field "value".
 var rowTypes = map[byte]proto.Message{
-	'B': &messages.BucketRow{},
+	'B': &messages.BucketRow{}, 'P': &messages.FileRow{}, 'U': &messages.MultipartRow{},
 	'b': &messages.JobRow{}, 'c': &messages.ClusterRow{}, 'f': &messages.FileRow{}, 'G': &messages.SharedChargeRow{},
 	'h': &messages.ExpiredRow{}, 'i': &messages.IdempotencyRow{}, 'l': &messages.LinkRow{},
 	'm': &messages.ManifestRow{}, 'o': &messages.LifecycleRule{}, 'p': &messages.VersioningRow{},

@@ -9,7 +9,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
 	"tiercel/cluster/lock"
 	"tiercel/cluster/model"
@@ -30,6 +29,7 @@ func (f *frame) tree(tenant string) tree {
 	}
 	f.mayBelow(t.key("z/f/", ""), "+ value")
 	f.mayBelow(t.key("z/S/", ""), "+ value")
+	f.mayBelow(t.key("z/U/", ""), "+ value")
 	f.may("t/"+tenant, "used_bytes files version_clock.newest_stamp version_clock.edited_at", clockReading)
 	f.may("h/"+tenant, "spans.+")
 	f.mayBelow("M/", "*")
@@ -137,18 +137,11 @@ func (t tree) displace(path string) {
 func (t tree) store(path string, want *messages.FileRow, except ...string) {
 	key := t.key("f/", path)
 	t.copies[key] = append(t.copies[key], rowCopy{want, splitFields(except)})
-	if rest, isPart := strings.CutPrefix(path, model.PartsDir); isPart {
-		id, _, _ := strings.Cut(rest, "/")
-		path = model.UploadsDir + id
-		t.edit(path, "ages_from_ms")
-	}
-	targets := []string{path}
-	if strings.HasPrefix(path, model.UploadsDir) {
-		targets = []string{lifecycle.TargetOf(want), lifecycle.TargetOf(cmp.Or(t.current(path), want))}
-	}
-	for _, target := range targets {
-		t.may(t.key("S/", model.StagingOf(target)), "active_ms")
-	}
+	t.renewStaging(path)
+}
+
+func (t tree) renewStaging(path string) {
+	t.may(t.key("S/", model.StagingOf(path)), "active_ms")
 }
 
 // addVersion allows a new version that is a private copy of source.
@@ -221,6 +214,10 @@ func (t tree) addGaps() {
 // command repeats an idempotency key.
 func (f *frame) write(file *messages.FileAttributes, content *messages.FileRow) bool {
 	t, key := f.tree(file.Tenant), f.cmd.IdempotencyKey
+	if file.Part != nil {
+		t.writePart(file.Part)
+		return true
+	}
 	if key != "" && !t.rememberKey(key) {
 		return false
 	}
@@ -265,9 +262,6 @@ func (t tree) writeRow(file *messages.FileAttributes, content *messages.FileRow,
 	if file.Lock != nil && locks != nil {
 		want.Lock = lock.Merge(want.Lock, file.Lock, lock.Now{UnixMs: t.cmd.ProposedUnixMs, RunningMs: t.runningMs()})
 	}
-	if strings.HasPrefix(file.Path, model.PartsDir) || strings.HasPrefix(file.Path, model.UploadsDir) {
-		want.AgesFromMs = t.runningMs()
-	}
 	want.FirstVersion, want.Version = want.VersionID(), t.index
 	if rule == nil {
 		t.edit(file.Path, "-")
@@ -303,25 +297,6 @@ func (t tree) rememberKey(key string) bool {
 		held -= len(rows[name].Writes)
 	}
 	return true
-}
-
-// compose may remove the parts and the record of their upload. The file has the extents of the parts, in order.
-func (f *frame) compose(m *messages.ComposeFile) {
-	t, content := f.tree(m.File.Tenant), &messages.FileRow{}
-	for _, part := range m.Parts {
-		if row := t.current(m.Directory + "/" + part.Name); row != nil {
-			content.Extents = append(content.Extents, withContent(row, f.valueBefore).Extents...)
-		}
-	}
-	if !f.write(m.File, content) {
-		return
-	}
-	for _, part := range m.Parts {
-		t.displace(m.Directory + "/" + part.Name)
-	}
-	if record := m.File.Conditions.GetSource(); strings.HasPrefix(record, model.UploadsDir) {
-		t.edit(record, "-")
-	}
 }
 
 func (t tree) setVersioning(m *messages.SetVersioning) {

@@ -104,8 +104,7 @@ func (l linked) keepLoser(path string, row *messages.FileRow) {
 func (l linked) receive(path string) {
 	l.replicate(path)
 	l.keepLoser(path, l.current(path))
-	l.edit(model.UploadsDir+link.UploadID(path), "-")
-	l.removeBelow(model.PartsDir + link.UploadID(path) + "/")
+	l.endUploads(uploadName(partOf(link.UploadID(path), "")))
 	if model.InReleasesDir(path) {
 		l.may(l.root+"n", "*")
 		l.dropIncomplete()

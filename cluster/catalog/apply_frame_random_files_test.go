@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"path"
 	"strconv"
 	"strings"
 
@@ -104,10 +103,7 @@ func (s *randomSite) files() {
 		s.write(same)
 	case 7: // a change of attributes
 		same.Path = name
-		s.send(&messages.ComposeFile{
-			File: same, Directory: path.Dir(name),
-			Parts: []*messages.ComposePart{{Name: path.Base(name), Version: row.Version}},
-		})
+		s.send(&messages.ComposeFile{File: same, OwnVersion: row.Version})
 	case 8:
 		s.multipart()
 	case 9:
@@ -116,25 +112,6 @@ func (s *randomSite) files() {
 		s.bucket()
 	default:
 		s.write(s.attributes(s.path()))
-	}
-}
-
-func (s *randomSite) multipart() {
-	file := s.attributes(s.path())
-	id := oneOf(s, "u", "u2", link.UploadID(file.Path))
-	record := s.attributes(model.UploadsDir + id)
-	record.Meta[model.MetaTarget], record.Lock = file.Path, nil
-	file.SizeBytes = 0
-	file.Conditions = &messages.Conditions{Source: record.Path, SourceVersion: s.write(record).Version}
-	m := &messages.ComposeFile{File: file, Directory: model.PartsDir + id}
-	for _, name := range []string{"1", "12", "2"}[s.some(3):] {
-		part := s.attributes(m.Directory + "/" + name)
-		part.Tier, part.Lock = file.Tier, nil
-		m.Parts = append(m.Parts, &messages.ComposePart{Name: name, Version: s.write(part).Version})
-		file.SizeBytes += part.SizeBytes
-	}
-	if !s.oneIn(3) {
-		s.send(m)
 	}
 }
 

@@ -52,6 +52,11 @@ var frames = map[string]func(*frame){
 	"change_bucket": treeFrame(tree.changeBucket),
 	"open_session":  frameFor((*frame).openSession),
 
+	"change_multipart/BEGIN":        treeFrame(tree.changeMultipart),
+	"change_multipart/ABORT":        treeFrame(tree.changeMultipart),
+	"change_multipart/REMOVE_PARTS": treeFrame(tree.changeMultipart),
+	"change_multipart/ASSEMBLE":     treeFrame(tree.changeMultipart),
+
 	// Versions and lifecycle rules.
 	"set_versioning":        treeFrame(tree.setVersioning),
 	"change_version/DELETE": treeFrame(tree.deleteVersion),
@@ -229,6 +234,7 @@ var frames = map[string]func(*frame){
 	"set_settings": func(f *frame) {
 		f.may("c", "settings")
 		f.may("z/f/", "+ value")
+		f.may("z/U/", "+ value")
 		f.may("z/S/", "+ value")
 	},
 	"set_license": func(f *frame) { f.changeLicense("license") },

@@ -22,8 +22,8 @@ func TestRefuseAsked_LetsOtherNodesLogOnlyWhatGatewaysAskFor(t *testing.T) {
 		}
 	}
 	assert.Equal(t, []string{
-		"abort_upload", "change_bucket",
-		"change_link", "change_release", "change_version", "commit_upload", "compose_file",
+		"abort_upload", "change_bucket", "change_link", "change_multipart",
+		"change_release", "change_version", "commit_upload", "compose_file",
 		"delete_file", "move_directory", "move_file", "open_session", "put_file", "set_lifecycle", "set_versioning",
 		"stage_extents",
 	},

@@ -3,7 +3,6 @@ package catalog_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -27,7 +26,7 @@ type story struct {
 
 func (s *story) path() string {
 	if s.versioned {
-		return []string{"/a", "/b", "/d/a", "/d/b", "/d/e/a", model.UploadsDir + "u", model.PartsDir + "u/1"}[s.some(7)]
+		return []string{"/a", "/b", "/d/a", "/d/b", "/d/e/a"}[s.some(5)]
 	}
 	return fmt.Sprintf("/%c", 'a'+rune(s.rng.IntN(6)))
 }
@@ -175,7 +174,7 @@ func (s *story) plainKind() *messages.Command {
 		}
 		extents, tier, size := s.extents(count)
 		return putFile(&messages.PutFile{File: s.attributes(max(tier, 1), size), Extents: extents})
-	case n < 50:
+	case n < 46:
 		path := s.path()
 		return deleteFile(path, s.conditions(path))
 	case n < 53:
@@ -206,26 +205,30 @@ func (s *story) plainKind() *messages.Command {
 	return checkHash(s.r.index, s.r.c.StateHash())
 }
 
-// compose makes a file of some that there are, or of one that is at another version.
+// compose returns the next command of a multipart upload. Some name a part at another version.
 func (s *story) compose() *messages.Command {
-	f := s.attributes(1, 0)
-	f.Tenant, f.Tier = "default", 0
-	c := &messages.ComposeFile{File: f}
-	files, _, _ := s.r.c.List("default", "/", "", "", 0)
-	for _, i := range s.rng.Perm(len(files)) {
-		at := strings.LastIndexByte(files[i].Path, '/')
-		if len(c.Parts) > 3 || len(c.Parts) > 0 && (files[i].Path[:at] != c.Directory || files[i].Row.Tier != f.Tier) {
-			continue
+	page := s.r.c.Page(&messages.List{Of: messages.List_PARTS, Tenant: "default", Upload: partOf("u", "")})
+	if page.Error != nil {
+		return beginUpload(partOf("u", ""), s.path())
+	}
+	if len(page.Files) == 0 || s.some(2) == 0 {
+		extents, tier, size := s.extents(s.rng.IntN(8))
+		f := file("/label", size)
+		f.Tier, f.Part = max(tier, 1), partOf("u", fmt.Sprint(s.some(3)))
+		return putFile(&messages.PutFile{File: f, Extents: extents})
+	}
+	f := s.attributes(page.Files[0].Row.Tier, 0)
+	var parts []*messages.ComposePart
+	for _, p := range page.Files {
+		if p.Row.Tier == f.Tier {
+			parts = append(parts, &messages.ComposePart{Name: p.Path, Version: p.Row.Version - s.some(6)/5})
+			f.SizeBytes += p.Row.SizeBytes
 		}
-		c.Directory, f.Tier = files[i].Path[:at], files[i].Row.Tier
-		c.Parts = append(c.Parts, &messages.ComposePart{Name: files[i].Path[at+1:], Version: files[i].Row.Version})
-		f.SizeBytes += files[i].Row.SizeBytes
 	}
-	if len(c.Parts) > 0 && s.rng.IntN(6) == 0 {
-		c.Parts[0].Version--
+	if f.Tenant = "default"; s.some(4) == 0 {
+		return assemble(parts...)
 	}
-	f.Tier = max(f.Tier, 1)
-	return &messages.Command{Kind: &messages.Command_ComposeFile{ComposeFile: c}}
+	return compose(f, parts...)
 }
 
 func (s *story) stage() *messages.Command {

@@ -57,4 +57,7 @@ func (s *randomSite) bucket() {
 
 func (t tree) changeBucket(m *messages.ChangeBucket) {
 	t.may(t.key("B/", m.Name), "*")
+	if m.Row == nil {
+		t.endUploads(m.Name + "\x00")
+	}
 }

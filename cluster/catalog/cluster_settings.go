@@ -36,6 +36,7 @@ func (c *Catalog) setSettings(e core.Entry, set *messages.SetSettings) *messages
 	c.state.RecordEvent(e, messages.EventRow_SETTINGS_CHANGED,
 		&core.Event{OldSettings: c.state.ClusterRow.Settings, NewSettings: row.Settings})
 	if row.Settings.UploadExpirySeconds != c.state.ClusterRow.Settings.GetUploadExpirySeconds() {
+		c.state.Reschedule(table.PrefixMultipart)
 		c.state.Reschedule(table.PrefixFile)
 		c.state.Reschedule(table.Stagings.Prefix)
 	}

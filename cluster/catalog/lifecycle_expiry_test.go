@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tiercel/cluster/model"
 	"tiercel/cluster/settings"
 	"tiercel/messages"
 )
@@ -68,39 +67,35 @@ func TestExpire_DoesBoundedWorkAndContinues(t *testing.T) {
 	assert.Equal(t, []string{"/0=1", "/1=1"}, r.versions())
 }
 
-func TestExpire_AbortsIdleUploadsAndFreesPartsWithoutAnUpload(t *testing.T) {
+func TestExpire_AbortsIdleUploads(t *testing.T) {
 	r := newRig(t)
 	s := settings.Defaults()
 	s.UploadExpirySeconds = 3600
 	r.mustDo(withSettings(s))
-	for _, path := range []string{
-		"buckets/b", "uploads/busy", "parts/busy/1", "uploads/idle", "parts/idle/1", "parts/ended/1",
-	} {
-		r.mustDo(r.put(model.RecordsDir+path, 1))
+	for _, name := range []string{"busy", "idle"} {
+		r.mustDo(beginUpload(partOf(name, ""), "/f"))
+		r.mustDo(r.putPart(partOf(name, "1"), 1))
 	}
-	r.mustDo(r.put("/file", 1))
 	r.pass(59 * time.Minute)
-	assert.Len(t, r.versions(), 6, "only the part without an upload is gone")
-	r.mustDo(r.put(model.PartsDir+"busy/2", 1))
+	assert.Len(t, r.multiparts(), 2)
+	r.mustDo(r.putPart(partOf("busy", "2"), 1))
 	r.pass(59 * time.Minute)
-	assert.Equal(t, []string{
-		"/.s3/buckets/b=1", "/.s3/parts/busy/1=1", "/.s3/parts/busy/2=1", "/.s3/uploads/busy=1", "/file=1",
-	}, r.versions())
+	assert.Equal(t, []string{"busy=2"}, r.multiparts())
 	r.pass(10 * time.Minute)
-	assert.Equal(t, []string{"/.s3/buckets/b=1", "/file=1"}, r.versions())
+	assert.Zero(t, r.ix.count("U/")+r.ix.count("P/"))
 }
 
-func TestExpire_WithoutALimitKeepsUploadsButFreesPartsWithoutAnUpload(t *testing.T) {
+func TestExpire_WithoutALimitKeepsUploads(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(versioning("/", enabled)) // its rule does not apply to uploads
 	s := settings.Defaults()
 	s.UploadExpirySeconds = 0
 	r.mustDo(withSettings(s))
-	for _, path := range []string{"uploads/u", "parts/u/1", "parts/u/1", "parts/ended/1"} {
-		r.mustDo(r.put(model.RecordsDir+path, 1))
-	}
+	r.part("1", 1)
+	r.part("1", 1)
 	r.pass(15 * time.Minute)
-	assert.Equal(t, []string{"/.s3/parts/u/1=1", "/.s3/uploads/u=1"}, r.versions())
+	assert.Equal(t, []string{"u=1"}, r.multiparts())
+	assert.Empty(t, r.versions())
 }
 
 func TestExpire_GetsPastVersionsThatStay(t *testing.T) {

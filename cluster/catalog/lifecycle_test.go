@@ -46,7 +46,7 @@ func (r *rig) keepOf(prefix string) uint64 {
 
 func TestLifecycle_ExpiresFilesByTheirAgeAndTheLongestPrefix(t *testing.T) {
 	r := newRig(t)
-	for _, path := range []string{"/c/old", "/c/keep/x", "/c/replaced", "/other", "/moved", "/.s3/buckets/c"} {
+	for _, path := range []string{"/c/old", "/c/keep/x", "/c/replaced", "/other", "/moved"} {
 		r.mustDo(r.put(path, 1))
 	}
 	r.pass(50 * time.Second)
@@ -57,11 +57,11 @@ func TestLifecycle_ExpiresFilesByTheirAgeAndTheLongestPrefix(t *testing.T) {
 	r.mustDo(dated(1<<50, r.expire(49*time.Second)))
 	assert.Len(t, r.versions(), 6, "a wrong date expires nothing")
 	r.pass(2 * time.Second)
-	assert.Equal(t, []string{"/.s3/buckets/c=1", "/c/keep/x=1", "/c/moved=1", "/c/replaced=2", "/other=1"},
+	assert.Equal(t, []string{"/c/keep/x=1", "/c/moved=1", "/c/replaced=2", "/other=1"},
 		r.versions())
 	r.mustDo(expireAfter("/", 1))
 	r.pass(time.Hour)
-	assert.Equal(t, []string{"/.s3/buckets/c=1"}, r.versions())
+	assert.Empty(t, r.versions())
 	assert.EqualValues(t, 5, r.c.Expiry().Totals.Expired.Files)
 	assert.Zero(t, r.ix.count("d/")+r.ix.count("k/")+r.ix.count("z/"))
 }
@@ -147,17 +147,11 @@ func TestLifecycle_AnExpiryLosesAgainstAWriteOfTheOtherCluster(t *testing.T) {
 
 func TestLifecycle_AbortsUploadsByTheRuleOfTheirTarget(t *testing.T) {
 	r := newRig(t)
-	for name, meta := range map[string]map[string]string{
-		"rest": {model.MetaTarget: "/b/x"}, "s3": {model.MetaBucket: "b", model.MetaKey: "x"},
-		"other": {model.MetaTarget: "/c/x"},
-	} {
-		cmd := r.put(model.UploadsDir + name)
-		cmd.GetPutFile().File.Meta = meta
-		r.mustDo(cmd)
-	}
+	r.mustDo(beginUpload(partOf("u", ""), "/b/x"))
+	r.mustDo(beginUpload(partOf("other", ""), "/c/x"))
 	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/b/", AbortUploadsAfterSeconds: 10}))
 	r.pass(11 * time.Second)
-	assert.Equal(t, []string{"/.s3/uploads/other=0"}, r.versions())
+	assert.Equal(t, []string{"other=0"}, r.multiparts())
 }
 
 func TestEvict_TakesTheOldestFilesOfTier3UnderARuleOnTheDiskInNeed(t *testing.T) {

@@ -53,16 +53,6 @@ func TestLink_AddedAgainTrustsNoStampOfTheOldLink(t *testing.T) {
 	assert.NotEqual(t, digests[0], digests[1], "files without a stamp are never equal")
 }
 
-func TestLink_SendsTheRemovalOfComposedParts(t *testing.T) {
-	a, b := linkedRigs(t, false)
-	cmd := compose(file("/m/whole", 10), &messages.ComposePart{Name: "p", Version: a.mustDo(a.put("/m/p", 10)).Version})
-	cmd.GetComposeFile().Directory = "/m"
-	ship(a, b)
-	a.mustDo(cmd)
-	ship(a, b)
-	assert.Equal(t, []string{"/m/whole=10"}, b.filesAndConflicts())
-}
-
 func TestLink_SendsARestoredVersion(t *testing.T) {
 	a, b := linkedRigs(t, false)
 	a.mustDo(versioning("/m/", enabled))

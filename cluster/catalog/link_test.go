@@ -104,6 +104,7 @@ func TestLink_ATargetRefusesEveryChangeOfItsClients(t *testing.T) {
 	a.mustDo(a.put("/m/f", 10))
 	ship(a, b)
 	part := b.part("p", 1)
+	b.mustDo(b.put("/parts/p", 10))
 	for _, cmd := range []*messages.Command{
 		b.put("/m/new", 10), deleteFile("/m/f", nil), moveFile("/m/f", "/out", false),
 		moveFile("/parts/p", "/m/in", false),
@@ -251,8 +252,8 @@ func TestLink_DropsThePartsOfAFileThatCannotFitOrWasDeleted(t *testing.T) {
 	ship(a, b)
 	a.mustDo(a.put("/m/f", bodies(6)...))
 	begin := func() {
-		b.mustDo(b.put(model.UploadsDir + link.UploadID("/m/f")))
-		b.mustDo(b.put(model.PartsDir+link.UploadID("/m/f")+"/0", 40))
+		b.mustDo(beginUpload(partOf(link.UploadID("/m/f"), ""), ""))
+		b.mustDo(b.putPart(partOf(link.UploadID("/m/f"), "0"), 40))
 	}
 	begin()
 	b.limit(120)
@@ -260,9 +261,11 @@ func TestLink_DropsThePartsOfAFileThatCannotFitOrWasDeleted(t *testing.T) {
 	b.limit(119)
 	assert.EqualValues(t, messages.LinkVerdict_LINK_NO_QUOTA, b.mustDo(offer(a.fresh(0).Entries...)).Verdicts[0])
 	assert.Equal(t, []string{"/m/f=60"}, b.filesAndConflicts())
+	assert.Empty(t, b.multiparts())
 	begin()
 	a.mustDo(deleteFile("/m/f", nil))
 	ship(a, b)
+	assert.Empty(t, b.multiparts())
 	assert.Empty(t, b.filesAndConflicts())
 }
 

@@ -16,6 +16,10 @@ func (c *Catalog) Page(m *messages.List) *messages.ListReply {
 		return &messages.ListReply{Prefixes: areas, Next: next}
 	case m.Of == messages.List_BUCKETS:
 		return c.state.BucketPage(m)
+	case m.Of == messages.List_UPLOADS:
+		return c.state.UploadPage(m)
+	case m.Of == messages.List_PARTS:
+		return c.state.PartPage(m)
 	case m.Of >= messages.List_RELEASES:
 		return c.state.ReleasePage(m)
 	case m.Of >= messages.List_LIFECYCLE:
@@ -91,6 +95,7 @@ type Queries interface {
 type FileLookups interface {
 	Extents(row *messages.FileRow) []*messages.Extent
 	Manifest(id uint64, first uint64, most int) []*messages.Extent
+	Part(tenant string, ref *messages.MultipartRef) *messages.FileRow
 	Newest(tenant string, path string) *messages.FileRow
 	Version(tenant string, path string, id uint64) *messages.FileRow
 }

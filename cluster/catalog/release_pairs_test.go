@@ -80,9 +80,9 @@ func TestStaging_IsNotIdleWhilePartsOfAnUploadArrive(t *testing.T) {
 	r.mustDo(setRule(&messages.LifecycleRule{Prefix: "/m/", AbortUploadsAfterSeconds: 100}))
 	from := r.staging(llm)
 	r.mustDo(r.put(from+"config", 1))
-	record := r.put(model.UploadsDir+"u", 1)
-	record.GetPutFile().File.Meta = map[string]string{model.MetaTarget: from + "w"}
-	for _, cmd := range []*messages.Command{record, r.put(model.PartsDir+"u/1", 1), r.put(model.PartsDir+"u/2", 1)} {
+	for _, cmd := range []*messages.Command{
+		beginUpload(partOf("u", ""), from+"w"), r.putPart(partOf("u", "1"), 1), r.putPart(partOf("u", "2"), 1),
+	} {
 		r.pass(99 * time.Second)
 		r.mustDo(cmd)
 	}

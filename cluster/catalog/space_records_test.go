@@ -94,12 +94,9 @@ func TestCopy_OfALargeFileAddsNoRowsForItsExtents(t *testing.T) {
 	r.mustDo(r.copyOf("/parts/a", "/parts/b"))
 	r.mustDo(r.copyOf("/parts/a", "/kept"))
 	assert.Equal(t, rows+3, r.ix.Len())
-	part := func(name string) *messages.ComposePart {
-		return &messages.ComposePart{Name: name, Version: r.c.Version("default", "/parts/"+name, 0).Version}
-	}
 	kept := r.c.Version("default", "/kept", 0)
-	r.mustDo(compose(file("/twice", 2*kept.SizeBytes), part("a"), part("b")))
-	r.mustDo(deleteFile("/twice", nil))
+	r.mustDo(deleteFile("/parts/a", nil))
+	r.mustDo(deleteFile("/parts/b", nil))
 	r.pass(time.Second)
 	assert.Len(t, r.c.Extents(kept), 200)
 }

@@ -59,12 +59,11 @@ func TestQuota_CountsTagsThatAreSetLater(t *testing.T) {
 }
 
 func TestQuota_AnUploadThatFitsCanBeCompleted(t *testing.T) {
-	r, record := newRig(t), model.UploadsDir+"u"
-	version := r.mustDo(r.putMeta(record, "user", 100)).Version
+	r, begin, whole := newRig(t), beginUpload(partOf("u", ""), "/whole"), file("/whole", 10)
+	whole.Meta = map[string]string{"user": "value"}
+	begin.GetChangeMultipart().File.Meta = whole.Meta
+	r.mustDo(begin)
 	part := r.part("1", 1)
-	row := r.c.Version("default", record, 0)
-	whole := file("/whole", uint64(r.usedBytes()-110))
-	whole.Meta, whole.Conditions = row.Meta, &messages.Conditions{Source: record, SourceVersion: version}
 	r.limit(r.usedBytes())
 	r.mustDo(limitFiles(2))
 	r.mustDo(compose(whole, part))

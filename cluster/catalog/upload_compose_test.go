@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 
@@ -12,16 +13,51 @@ import (
 	"tiercel/messages"
 )
 
-// part stores a file of pieces of 10 bytes and returns it as a part.
+func beginUpload(ref *messages.MultipartRef, path string) *messages.Command {
+	return changeUpload(&messages.ChangeMultipart{Action: messages.ChangeMultipart_BEGIN, Upload: ref,
+		File: file(path, 0)})
+}
+
+func changeUpload(m *messages.ChangeMultipart) *messages.Command {
+	m.Tenant, m.Upload = "default", cmp.Or(m.Upload, partOf("u", ""))
+	return &messages.Command{Kind: &messages.Command_ChangeMultipart{ChangeMultipart: m}}
+}
+
+func partOf(upload, part string) *messages.MultipartRef {
+	return &messages.MultipartRef{Name: upload, Part: part}
+}
+
+func (r *rig) putPart(ref *messages.MultipartRef, sizes ...uint64) *messages.Command {
+	cmd := r.put("/label", sizes...)
+	cmd.GetPutFile().File.Part = ref
+	return cmd
+}
+
+// multiparts returns the name of each upload, with the number of its parts.
+func (r *rig) multiparts() (all []string) {
+	for _, u := range r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default"}).Uploads {
+		all = append(all, fmt.Sprint(u.Ref.Name, "=", u.Row.Parts))
+	}
+	return all
+}
+
+// part stores pieces of 10 bytes as a part of the upload "u", which it begins if needed.
 func (r *rig) part(name string, pieces int) *messages.ComposePart {
 	r.t.Helper()
-	return &messages.ComposePart{Name: name, Version: r.mustDo(r.put("/parts/"+name, bodies(pieces)...)).Version}
+	r.do(beginUpload(partOf("u", ""), "/f"))
+	return &messages.ComposePart{Name: name, Version: r.mustDo(r.putPart(partOf("u", name), bodies(pieces)...)).Version}
 }
 
 func compose(f *messages.FileAttributes, parts ...*messages.ComposePart) *messages.Command {
 	return &messages.Command{ProposedUnixMs: 2000, Kind: &messages.Command_ComposeFile{
-		ComposeFile: &messages.ComposeFile{File: f, Directory: "/parts", Parts: parts},
+		ComposeFile: &messages.ComposeFile{File: f, Upload: partOf("u", ""), Parts: parts},
 	}}
+}
+
+func changeAttributes(f *messages.FileAttributes, version uint64) *messages.Command {
+	cmd := compose(f)
+	cmd.GetComposeFile().Upload, cmd.GetComposeFile().OwnVersion = nil, version
+	return cmd
 }
 
 func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
@@ -36,7 +72,7 @@ func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
 		pieces := 0
 		for i, n := range sizes {
 			p := r.part(fmt.Sprint(i), n)
-			row, _ := r.c.Stat("default", "/parts/"+p.Name)
+			row := r.c.Part("default", partOf("u", p.Name))
 			for _, e := range r.held(row) {
 				want = append(want, encode(t, e))
 			}
@@ -55,7 +91,7 @@ func TestComposeFile_TakesOverTheContentOfItsParts(t *testing.T) {
 		assert.Equal(t, live-100, r.volume(1).LiveBytes, "what the older file had is given back, and nothing else")
 		bytes, files := r.used()
 		assert.Equal(t, []int64{int64(10 * pieces), 1}, []int64{bytes, files})
-		r.refuses(model.CodeConflict, compose(file("/g", uint64(10*pieces)), parts...))
+		r.refuses(model.CodeNotFound, compose(file("/g", uint64(10*pieces)), parts...))
 		r.mustDo(deleteFile("/f", nil))
 		for range 10 { // manifests go in steps
 			r.mustDo(createVolume(1, "n-1"))
@@ -80,7 +116,7 @@ func TestComposeFile_OfItselfChangesOnlyTheAttributes(t *testing.T) {
 		before, _ := r.c.Stat("default", "/parts/f")
 		f := file("/parts/f", uint64(10*pieces))
 		f.Meta = map[string]string{"a": "b"}
-		r.mustDo(compose(f, &messages.ComposePart{Name: "f", Version: version}))
+		r.mustDo(changeAttributes(f, version))
 		after, _ := r.c.Stat("default", "/parts/f")
 		assert.Equal(t, f.Meta, after.Meta)
 		assert.Len(t, r.held(after), pieces)
@@ -94,7 +130,9 @@ func TestComposeFile_RefusesWhatDoesNotFit(t *testing.T) {
 	r := newRig(t)
 	a, b := r.part("a", 1), r.part("b", 2)
 	large := &messages.ComposePart{Name: "large", Version: r.mustDo(putFile(&messages.PutFile{
-		File:    &messages.FileAttributes{Tenant: "default", Path: "/parts/large", Tier: 2, SizeBytes: 10},
+		File: &messages.FileAttributes{
+			Tenant: "default", Path: "/label", Part: partOf("u", "large"), Tier: 2, SizeBytes: 10,
+		},
 		Extents: r.extents(2, 10),
 	})).Version}
 	older := &messages.ComposePart{Name: "a", Version: a.Version - 1}
@@ -103,10 +141,10 @@ func TestComposeFile_RefusesWhatDoesNotFit(t *testing.T) {
 	for code, commands := range map[model.Code][]*messages.Command{
 		model.CodeTooLarge: {compose(file("/f", 0)),
 			compose(file("/f", 0), make([]*messages.ComposePart, model.MaxComposeParts+1)...)},
-		model.CodeConflict: {compose(file("/f", 20), a, a), compose(file("/f", 10), older),
+		model.CodeConflict: {compose(file("/f", 10), older),
 			compose(file("/f", 10), &messages.ComposePart{Name: "none"})},
 		model.CodeInvalidArgument: {compose(file("/f", 31), a, b), compose(file("/f", 10), large),
-			compose(file("/f", 10), &messages.ComposePart{Name: "../a"})},
+			compose(file("/f", 20), a, a)},
 		model.CodePreconditionFailed: {compose(newer, a, b)},
 	} {
 		for _, cmd := range commands {

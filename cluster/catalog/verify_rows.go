@@ -34,6 +34,10 @@ func (a *audit) row(key, value string) {
 		a.planned(key, expiry.Deadlines(a.c.state.StagingPlan(rest)))
 	case table.PrefixManifest:
 		a.manifestRow(key, rest, value)
+	case table.PrefixMultipart:
+		a.multipartRow(key, rest, value)
+	case table.PrefixPart:
+		a.partRow(key, rest, value)
 	case table.PrefixBucket:
 		a.chargedRow(key, value, &messages.BucketRow{})
 	case table.PrefixEvent:
@@ -149,6 +153,11 @@ func (a *audit) fileRow(key, rest, value string) {
 	t := namespace.Sum(a.usage, tenant)
 	t.Files++
 	t.UsedBytes += quota.Charged(row).Bytes
+	a.content(key, row)
+}
+
+// content checks the version and the extents of a file or a part.
+func (a *audit) content(key string, row *messages.FileRow) {
 	if row.Version == 0 || row.Version > a.c.state.AppliedIndex {
 		a.problem("file %q has version %d, and %d is applied", key, row.Version, a.c.state.AppliedIndex)
 	}

@@ -156,26 +156,6 @@ func TestVersions_AnOldOneTakesTagsAndIsRestoredWithThemAtANewTime(t *testing.T)
 	assert.EqualValues(t, 9000, r.c.Newest("default", "/a").ModifiedUnixMs)
 }
 
-func TestComposeFile_RefusesPartsThatHaveAHistory(t *testing.T) {
-	r := versionedRig(t)
-	a, b := r.part("a", 1), r.part("b", 1)
-	r.refuses(model.CodeInvalidArgument, compose(file("/f", 10), a))
-	r.refuses(model.CodeInvalidArgument, compose(file("/parts/a", 20), a, b))
-}
-
-// composeRemoves reports whether a ComposeFile removes the file that is the source in its conditions.
-func (r *rig) composeRemoves(source string) bool {
-	f := file("/f", 0)
-	f.Conditions = &messages.Conditions{Source: source, SourceVersion: r.mustDo(r.put(source)).Version}
-	r.mustDo(compose(f, r.part("a", 0)))
-	return r.c.Newest("default", source) == nil
-}
-
-func TestComposeFile_RemovesNoSourceButTheRecordOfAnUpload(t *testing.T) {
-	assert.True(t, newRig(t).composeRemoves(model.UploadsDir+"u"))
-	assert.False(t, newRig(t).composeRemoves("/source"))
-}
-
 func TestPage_ListsAGroupWhoseFirstFileIsDeleted(t *testing.T) {
 	r := versionedRig(t)
 	r.mustDo(r.put("/d/a", 1))

@@ -3,7 +3,6 @@ package catalog_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -157,11 +156,7 @@ func (s *lockSite) anyCommand() *messages.Command {
 	case 10, 11:
 		return expire()
 	case 12:
-		at := strings.LastIndexByte(path, '/')
-		cmd = compose(file(anyPath(), 10),
-			&messages.ComposePart{Name: path[at+1:], Version: s.c.Version("default", path, 0).GetVersion()})
-		cmd.GetComposeFile().Directory = path[:at]
-		return cmd
+		return changeAttributes(file(path, 10), s.c.Version("default", path, 0).GetVersion())
 	case 13, 14:
 		cmd = setLock(path, id, s.anyLock())
 	default:

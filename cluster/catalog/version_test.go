@@ -105,7 +105,7 @@ func TestVersions_DeletingTheMarkerBringsTheFileBackUnderAHigherNumber(t *testin
 func TestVersions_AnotherTierOrOtherTagsMakeNoVersionButOtherAttributesDo(t *testing.T) {
 	r := newRig(t)
 	r.mustDo(versioning("/parts/", enabled))
-	part := r.part("a", 70)
+	part := r.mustDo(r.put("/parts/a", bodies(70)...))
 	retier := putFile(&messages.PutFile{File: file("/parts/a", 700), Extents: r.extents(2, bodies(70)...)})
 	f := retier.GetPutFile().File
 	f.Tier, f.Conditions = 2, &messages.Conditions{SameContent: true}
@@ -117,7 +117,7 @@ func TestVersions_AnotherTierOrOtherTagsMakeNoVersionButOtherAttributesDo(t *tes
 	assert.Equal(t, []string{"/parts/a=700"}, r.versions())
 
 	f.Conditions, f.ContentType = nil, "text/plain"
-	r.mustDo(compose(f, part))
+	r.mustDo(changeAttributes(f, part.Version))
 	assert.Equal(t, []string{"/parts/a=700", "/parts/a=700"}, r.versions())
 	assert.Equal(t, map[string]string{"/tags": "a=b"}, r.c.Version("default", "/parts/a", id).Meta)
 	assert.Equal(t, id, r.c.Version("default", "/parts/a", part.Version).VersionID(),
@@ -126,7 +126,7 @@ func TestVersions_AnotherTierOrOtherTagsMakeNoVersionButOtherAttributesDo(t *tes
 
 func TestVersioning_RulesAreForDirectoriesAndStayWhileTheyHaveVersions(t *testing.T) {
 	r := newRig(t)
-	for _, prefix := range []string{"", "/m", "m/", "/m//", model.PartsDir} {
+	for _, prefix := range []string{"", "/m", "m/", "/m//", model.RecordsDir} {
 		r.refuses(model.CodeInvalidArgument, versioning(prefix, enabled))
 	}
 	r.mustDo(versioning("/m/", enabled, 60))

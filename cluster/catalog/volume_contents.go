@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"strings"
 
 	"tiercel/cluster/catalog/namespace"
@@ -8,7 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// ExtentsInVolumes walks over all files and uploads in key order, and returns their extents in any of the volumes. One
+// ExtentsInVolumes walks over all files, then uploads and parts, and returns their extents in any of the volumes. One
 // call reads about `rows` rows of files, manifests and uploads. next is where the following call continues, to pass as
 // after, or "" at the end.
 //
@@ -100,7 +101,11 @@ type namedOwner struct {
 // where to continue, or "" at the end.
 func (w *namedWalk) rows(from string) (owner namedOwner, manifest uint64, next string) {
 	if strings.HasPrefix(from, table.PrefixUpload) {
-		return w.under(table.PrefixUpload, from)
+		owner, manifest, next = w.under(table.PrefixUpload, from)
+		return owner, manifest, cmp.Or(next, table.PrefixPart)
+	}
+	if strings.HasPrefix(from, table.PrefixPart) {
+		return w.under(table.PrefixPart, from)
 	}
 	if owner, manifest, next = w.under(table.PrefixFile, from); next == "" {
 		return owner, manifest, table.PrefixUpload
@@ -149,6 +154,10 @@ func (w *namedWalk) row(prefix, rest, value string) (owner namedOwner, manifest 
 	}
 	tenant, path := namespace.SplitFileKey(rest)
 	owner.named = &messages.NamedExtent{Tenant: tenant, Path: path, Version: row.VersionID()}
+	if prefix == table.PrefixPart {
+		_, ref := namespace.ParseMultipart(rest)
+		owner.named = &messages.NamedExtent{Tenant: tenant, Upload: ref.Id}
+	}
 	w.take(owner.named, row.Extents)
 	return owner, row.Manifest
 }

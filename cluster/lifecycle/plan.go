@@ -9,11 +9,7 @@ import (
 	"tiercel/messages"
 )
 
-// OrphanSeconds is how long a part stays whose upload has no record. A node that replays lost changes may store the
-// parts before the record.
-const OrphanSeconds = 600
-
-// File is a current file, an old version, a delete marker, or the record or a part of an upload.
+// File is a current file, an old version or a delete marker.
 type File struct {
 	Path string
 	Row  *messages.FileRow
@@ -63,8 +59,8 @@ type Actions struct {
 	Evict, RemoveMarkers                                  bool
 }
 
-// Plan returns what the rules will do with a file. uploadSeconds is the setting uploads.expire_after_seconds.
-func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
+// Plan returns what the rules will do with a file.
+func (r Rules) Plan(f File) (p Plan) {
 	at := func(seconds uint64) uint64 {
 		return uint64(max(1, f.BornMs+int64(min(seconds, model.MaxKeepSeconds))*1000))
 	}
@@ -73,14 +69,6 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 			return 0
 		}
 		return at(seconds)
-	}
-	switch {
-	case strings.HasPrefix(f.Path, model.UploadsDir):
-		return Plan{RemoveAt: unlessNever(cmp.Or(r.For(TargetOf(f.Row)).AbortSeconds, uploadSeconds))}
-	case strings.HasPrefix(f.Path, model.PartsDir):
-		return Plan{RemoveAt: at(min(cmp.Or(uploadSeconds, OrphanSeconds), OrphanSeconds))}
-	case model.InRecordsDir(f.Path):
-		return Plan{}
 	}
 	a := r.For(f.Path)
 	switch {
@@ -102,10 +90,11 @@ func (r Rules) Plan(f File, uploadSeconds uint64) (p Plan) {
 	return p
 }
 
-// TargetOf returns the path of the file that an upload will make, or "" for the upload of a link.
-func TargetOf(record *messages.FileRow) string {
-	if bucket := record.Meta[model.MetaBucket]; bucket != "" {
-		return "/" + bucket + "/" + record.Meta[model.MetaKey]
+// AbortAt returns when an idle upload ends, or 0 for never. defaultSeconds is the setting uploads.expire_after_seconds.
+func (r Rules) AbortAt(upload *messages.MultipartRow, defaultSeconds uint64) uint64 {
+	seconds := cmp.Or(r.For(upload.GetPath()).AbortSeconds, defaultSeconds)
+	if upload == nil || seconds == 0 {
+		return 0
 	}
-	return record.Meta[model.MetaTarget]
+	return upload.File.AgesFromMs + 1000*min(seconds, model.MaxKeepSeconds)
 }

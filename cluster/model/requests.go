@@ -32,6 +32,8 @@ type PutRequest struct {
 	IdempotencyKey string
 	Size           int64   // declared length, or -1 when unknown (chunked)
 	Checksum       *uint32 // expected crc32c, or nil
+	// Part, if not nil, is stored in place of a file. Path then only labels its records.
+	Part *Part
 	// MemoryOwner is the share of body memory that Body counts against; empty: that of Tenant.
 	MemoryOwner string
 	// Placed is the tier that the content gets if Tier is unset, in place of the path's; 0: the path's. It is for

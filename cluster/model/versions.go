@@ -18,31 +18,30 @@ const MaxRollbackSteps = 1000
 // id, or "null".
 const DetailDeleteMarker = "delete_marker"
 
-// Directories of each tenant that hold multipart uploads. Their files have no old versions, and expire.
+// RecordsDir is reserved: users cannot store files in it.
+const RecordsDir = "/.s3/"
+
+// Reasons of rejections that concern buckets and multipart uploads.
 const (
-	// RecordsDir holds these and other records that are no files of users.
-	RecordsDir = "/.s3/"
-	// UploadsDir holds one record per in-progress upload: an empty file named after the upload's id.
-	UploadsDir = RecordsDir + "uploads/"
-	// PartsDir has a directory with the parts of each upload, named by the upload's id.
-	PartsDir = RecordsDir + "parts/"
+	ReasonNoBucket     = "no_bucket"
+	ReasonNoMultipart  = "no_multipart"
+	ReasonNotAssembled = "not_assembled"
 )
 
-// ReasonNoBucket is the reason of a not_found for a bucket.
-const ReasonNoBucket = "no_bucket"
+// MaxRemovedParts limits the parts that one command removes, or joins into a larger part.
+const MaxRemovedParts = 500
+
+// Part names a part of a multipart upload, as messages.MultipartRef does.
+type Part struct {
+	Bucket, Upload, Name string
+	UploadID             uint64
+}
 
 // LostFoundDir has the content that a recovery has found, and the versions that lost a conflict of a link.
 const LostFoundDir = "/lost+found/"
 
 // InRecordsDir reports whether a path or a prefix is inside RecordsDir.
 func InRecordsDir(path string) bool { return strings.HasPrefix(path, RecordsDir) }
-
-// The hidden metadata in which the record of an upload names the file to be: its path, or its S3 bucket and key.
-const (
-	MetaTarget = MetaHidden + "target"
-	MetaBucket = MetaHidden + "bucket"
-	MetaKey    = MetaHidden + "key"
-)
 
 // MetaTags is the hidden metadata that holds the S3 tags of a file or a bucket.
 const MetaTags = MetaHidden + "tags"

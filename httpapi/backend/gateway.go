@@ -43,7 +43,12 @@ type Gateway interface {
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
 	Move(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.CommandResult, error)
 	Copy(ctx context.Context, tenant, from, to string, overwrite bool) (*messages.PutReply, error)
-	// Compose makes one file of several without copying them.
+	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
+	// PartExtents is Extents for a part of an upload.
+	PartExtents(
+		ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
+	) ([]*messages.Extent, error)
+	// Compose makes one file of parts without copying them.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Retier(ctx context.Context, req *model.RetierRequest) (*model.RetierResult, error)
 	// Ask sends an operator's request (messages.OperatorRequest) to the master and returns its reply,

@@ -31,7 +31,7 @@ func TestKeyItem_CountsRefusedItemsButHoldsOnlyThePathsOfOthers(t *testing.T) {
 }
 
 func TestItem_MayNotLieAmongTheRecordsOfS3(t *testing.T) {
-	require.ErrorContains(t, (&batchRequest{prefix: "/.s3"}).item("buckets/b", 0, 0, nil).Err, "S3 client")
+	require.ErrorContains(t, (&batchRequest{prefix: "/.s3"}).item("buckets/b", 0, 0, nil).Err, "is reserved")
 }
 
 func TestBatchStat_DoubtsContentWithoutASoundReplica(t *testing.T) {

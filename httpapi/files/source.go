@@ -16,7 +16,8 @@ type Source struct {
 	Gateway      backend.Gateway
 	Tenant, Path string
 	Row          *messages.FileRow
-	extents      []*messages.Extent // nil: not resolved yet
+	Part         *messages.MultipartRef // in place of Path; if its content moves, reads return ErrVersionGone
+	extents      []*messages.Extent     // nil: not resolved yet
 	// Stream is the context of a streamed response, or nil. Its content is read ahead and has no deadline.
 	// Its first read pins the content, unless it is the only one. Each range must be read in order and to its end.
 	Stream  context.Context
@@ -46,6 +47,9 @@ func (f *Source) Read(ctx context.Context, offset, to, limit int64, dst []byte) 
 	if model.CodeOf(err) != model.CodeNotFound {
 		return out, err
 	}
+	if f.Part != nil {
+		return dst, ErrVersionGone
+	}
 	stat, err := StatVersion(ctx, f.Gateway, f.Tenant, f.Path, f.Row.VersionID(), false)
 	if model.CodeOf(err) == model.CodeNotFound {
 		return dst, ErrVersionGone
@@ -71,7 +75,12 @@ func (f *Source) resolve(ctx context.Context) error {
 	extents := f.Row.Extents
 	if f.Row.Manifest != 0 {
 		var err error
-		if extents, err = f.Gateway.Extents(ctx, f.Tenant, f.Path, f.Row); err != nil {
+		if f.Part != nil {
+			extents, err = f.Gateway.PartExtents(ctx, f.Tenant, f.Part, f.Row)
+		} else {
+			extents, err = f.Gateway.Extents(ctx, f.Tenant, f.Path, f.Row)
+		}
+		if err != nil {
 			if model.CodeOf(err) == model.CodeNotFound {
 				return ErrVersionGone
 			}

@@ -62,12 +62,11 @@ func CheckReadable(path string) error {
 	return nil
 }
 
-// CheckWritable refuses paths that only the S3 interface may change.
+// CheckWritable refuses paths that are reserved.
 func CheckWritable(paths ...string) error {
 	if slices.ContainsFunc(paths, model.InRecordsDir) {
 		return model.Errorf(model.CodeInvalidArgument, "check path",
-			"%s holds unfinished uploads and releases; "+
-				"change them with an S3 client, /uploads or /releases", model.RecordsDir)
+			"%s is reserved; choose another path", model.RecordsDir)
 	}
 	return nil
 }

@@ -174,7 +174,6 @@ func (r *request) deleteBucket() error {
 	if err := r.checkNoReleases(); err != nil {
 		return err
 	}
-	err = r.abortAll()
 	for _, rule := range slices.Backward(rules) {
 		if err == nil && rule.Prefix != "/" {
 			err = r.Store.SetVersioning(r.ctx, &messages.SetVersioning{Tenant: r.Tenant, Prefix: rule.Prefix})

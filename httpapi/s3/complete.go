@@ -8,7 +8,6 @@ import (
 	"encoding/xml"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -112,7 +111,7 @@ func (c *completion) verifyETag(made *messages.ListedFile) error {
 
 // choose returns the parts that the client names, and gives their object its ETag, checksum, layout and conditions.
 func (c *completion) choose(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
-	upload := c.upload.Record
+	upload := c.upload.Row.File
 	if upload.Public { // the bucket's settings may have changed since the upload began
 		if err := c.record.allowsPublicACL(); err != nil {
 			return nil, err
@@ -164,7 +163,7 @@ func (c *completion) chooseParts(
 	}
 	byName, last := make(map[string]*messages.ListedFile, len(stored)), int32(0)
 	for _, part := range stored {
-		byName[path.Base(part.Path)] = part
+		byName[part.Path] = part
 	}
 	for i, p := range c.named {
 		switch {

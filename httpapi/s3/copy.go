@@ -3,7 +3,6 @@ package s3
 import (
 	"cmp"
 	"maps"
-	"path"
 	"strconv"
 	"strings"
 
@@ -165,8 +164,7 @@ func (c *copying) copyContent(
 // change replaces the attributes of a file.
 func (c *copying) change(row *messages.FileRow, req *model.PutRequest) (*messages.FileRow, error) {
 	return c.compose(&messages.ComposeFile{
-		Directory: path.Dir(req.Path),
-		Parts:     []*messages.ComposePart{{Name: path.Base(req.Path), Version: row.Version}},
+		OwnVersion: row.Version,
 		File: &messages.FileAttributes{
 			Tenant: c.Tenant, Path: req.Path, Tier: row.Tier, TierAsked: row.TierAsked, ContentType: req.ContentType,
 			Meta: req.Meta, SizeBytes: row.SizeBytes, Crc32C: row.Crc32C, Lock: messages.LockOf(req.Lock),
@@ -208,7 +206,7 @@ func (r *request) copyPart() error {
 		return err
 	}
 	defer body.Close()
-	algorithm, _ := announced(upload.Record)
+	algorithm, _ := announced(upload.Row.File)
 	part, err := r.putPart(upload, number, &content{body: body, size: int64(s.length), sent: sum{algorithm: algorithm}})
 	if err != nil {
 		return err

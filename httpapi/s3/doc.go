@@ -6,12 +6,10 @@
 // answers it. Handlers read only the parsed request. The packages below this one know nothing of the store: signature,
 // form, policy, cors, checksum and s3err.
 //
-// S3's own state is stored in three places:
+// S3's own state is stored in two places:
 //
 //   - System attributes of a file (attributes.go): its ETag, tags, checksum and ACL.
-//   - The catalog's table of buckets (record.go).
-//   - Files under /.s3/ of the tenant: one for each upload in progress, and
-//     the parts of such uploads. Completing an upload makes one file of its parts without copying them.
+//   - The catalog's tables of buckets (record.go), and of uploads and their parts (multipart.go).
 //
 // docs/operations/s3.md says what is supported.
 package s3

@@ -20,10 +20,6 @@ import (
 
 // The record of an upload has the attributes of the future object, and these.
 const (
-	metaBucket    model.SystemKey = model.MetaBucket
-	metaKey       model.SystemKey = model.MetaKey
-	metaTier      model.SystemKey = multipart.MetaTier
-	metaRequested model.SystemKey = multipart.MetaAsked
 	metaAlgorithm model.SystemKey = model.MetaHidden + "kind" // required of each part's checksum; empty: any
 	metaFull      model.SystemKey = model.MetaHidden + "full" // the object's checksum is not a composite one
 )
@@ -43,10 +39,8 @@ func (r *request) uploadID() string { return r.param("uploadId") }
 // upload returns an upload without looking it up. It must belong to the bucket and key that were authorized.
 func (r *request) upload(id string) *multipart.Upload {
 	return &multipart.Upload{
-		Store: r.Store, Log: r.Log, Tenant: r.Tenant, Name: id,
-		Owns: func(record *messages.FileRow) bool {
-			return metaBucket.In(record.Meta) == r.bucket && metaKey.In(record.Meta) == r.key
-		},
+		Store: r.Store, Tenant: r.Tenant, Bucket: r.bucket, Name: id,
+		Owns: func(row *messages.MultipartRow) bool { return row.Key == r.key },
 	}
 }
 
@@ -120,21 +114,23 @@ func (r *request) createUpload() error {
 	binary.BigEndian.PutUint64(raw[:], uint64(time.Now().UnixMicro())<<8) // ids sort by age
 	_, _ = rand.Read(raw[7:])                                             // never fails (crypto/rand)
 	id := hex.EncodeToString(raw[:])
-	a.meta.Set(metaBucket, r.bucket)
-	a.meta.Set(metaKey, r.key)
-	a.meta.Set(metaTier, strconv.Itoa(int(tier)))
-	a.meta.Set(metaRequested, strconv.Itoa(int(a.tier)))
 	r.deferLock(a)
-	a.tier = model.TierUnset
 	req, err := a.request()
 	if err != nil {
 		return err
 	}
 	u := r.upload(id)
-	if _, err := u.Begin(r.ctx, *req); err != nil {
+	req.Placed = tier
+	_, err = u.Begin(r.ctx,
+		multipart.Target{File: multipart.Attributes(req), Key: r.key, NeedsBucket: r.record != nil &&
+			r.record.row != nil})
+	if model.ReasonOf(err) == model.ReasonNoBucket {
+		return errNoBucket(r.bucket)
+	}
+	if err != nil {
 		return err
 	}
-	algorithm, kind := announced(u.Record)
+	algorithm, kind := announced(u.Row.File)
 	r.setHeader(sumPrefix+"algorithm", algorithm.Upper())
 	r.setHeader(sumPrefix+"type", kind)
 	return r.reply("InitiateMultipartUploadResult", struct{ Bucket, Key, UploadId string }{r.bucket, r.key, id})
@@ -173,7 +169,7 @@ func (r *request) uploadPart() error {
 
 // putPart stores a part. It takes the place of an earlier one of its number.
 func (r *request) putPart(u *multipart.Upload, number int, c *content) (*messages.FileRow, error) {
-	wanted, kind := announced(u.Record)
+	wanted, kind := announced(u.Row.File)
 	if sent := c.sent.algorithm; wanted != "" && sent != wanted && (sent != "" || kind == composite) {
 		return nil, s3err.InvalidRequest(
 			"Checksum Type mismatch occurred, expected checksum Type: %s, actual checksum Type: %s",
@@ -205,26 +201,9 @@ func (r *request) abortUpload() error {
 	}
 	if text := r.field("x-amz-if-match-initiated-time"); text != "" {
 		at, _ := parseDate(text)
-		if !at.Equal(modified(upload.Record)) && !at.After(time.Now()) { // S3 ignores the future
+		if !at.Equal(modified(upload.Row.File)) && !at.After(time.Now()) { // S3 ignores the future
 			return errCondition("If-Match")
 		}
 	}
 	return r.noContent(r.uploadError(upload.Abort(r.ctx)))
-}
-
-// abortAll ends the uploads of a bucket that is being deleted.
-func (r *request) abortAll() error {
-	return r.eachPage(model.UploadsDir, func(page *messages.ListReply) error {
-		for _, file := range page.Files {
-			if metaBucket.In(file.Row.Meta) != r.bucket {
-				continue
-			}
-			u := r.upload(file.Path[len(model.UploadsDir):])
-			u.Record = file.Row
-			if err := u.Abort(r.ctx); err != nil && !isNotFound(err) {
-				return err
-			}
-		}
-		return nil
-	})
 }

@@ -188,16 +188,3 @@ func (r *request) entries(req *messages.List) (*messages.ListReply, error) {
 	req.Header, req.Tenant = &messages.Header{CheckedOnly: true}, r.Tenant
 	return r.Store.List(r.ctx, req)
 }
-
-// eachPage calls fn with each page of a listing.
-func (r *request) eachPage(prefix string, fn func(*messages.ListReply) error) error {
-	for after := ""; ; {
-		page, err := r.entries(&messages.List{Prefix: prefix, After: after})
-		if err == nil {
-			err = fn(page)
-		}
-		if after = page.GetNext(); err != nil || after == "" {
-			return err
-		}
-	}
-}

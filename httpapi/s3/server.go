@@ -35,7 +35,8 @@ type Store interface {
 	Content(ctx context.Context, tenant, path string, row *messages.FileRow, from, length uint64) (io.ReadCloser, error)
 	// Extents returns all extents of the version that row describes.
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
-	// Compose joins files into a new one and removes them. No content is copied.
+	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
+	// Compose joins parts into a file. No content is copied.
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)

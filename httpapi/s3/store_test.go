@@ -12,11 +12,13 @@ import (
 	"sync"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/multipart/multiparttest"
 	"tiercel/messages"
 )
 
 // rowStore keeps the rows of files by tenant and path, and no content.
 type rowStore struct {
+	multiparttest.Uploads
 	mu            sync.Mutex
 	rows          map[string]*messages.FileRow
 	buckets       map[string]*bucketRow     // by tenant/name
@@ -55,6 +57,9 @@ func (s *rowStore) Put(_ context.Context, req *model.PutRequest) (*messages.PutR
 	maps.Copy(row.Meta, req.Meta)
 	if req.Late != nil {
 		row.Digests = messages.DigestsOf(req.Late())
+	}
+	if req.Part != nil {
+		return s.PutPart(req, row)
 	}
 	s.rows[req.Tenant+req.Path] = row
 	return &messages.PutReply{Row: row}, nil
@@ -98,6 +103,9 @@ func (s *rowStore) Delete(
 }
 
 func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.Upload != nil {
+		return s.ListUploads(req)
+	}
 	s.mu.Lock()
 	s.lists++
 	reply := &messages.ListReply{Rules: s.versioning}
@@ -134,7 +142,17 @@ func (s *rowStore) ChangeVersion(_ context.Context, m *messages.ChangeVersion) (
 	return &messages.CommandResult{}, nil
 }
 
+func (s *rowStore) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipart) (*messages.CommandResult, error) {
+	s.writes++
+	return s.Uploads.ChangeMultipart(ctx, m)
+}
+
 func (s *rowStore) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	if m.Upload != nil {
+		if err := s.EndUpload(m.File.Tenant, m.Upload); err != nil {
+			return nil, err
+		}
+	}
 	s.composed = m
 	s.writes++
 	s.rows[m.File.Tenant+m.File.Path] = &messages.FileRow{Version: s.writes}

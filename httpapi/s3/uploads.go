@@ -2,12 +2,10 @@ package s3
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
-	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
@@ -27,11 +25,11 @@ type uploadEntry struct {
 	ChecksumAlgorithm, ChecksumType        string `xml:",omitempty"`
 }
 
-func (r *request) describeUpload(id string, row *messages.FileRow) uploadEntry {
+func (r *request) describeUpload(id string, upload *messages.MultipartRow) uploadEntry {
+	row := upload.File
 	algorithm, kind := announced(row)
-	_, asked := multipart.Tiers(row)
 	return uploadEntry{
-		metaKey.In(row.Meta), id, timestamp(modified(row)), classOf(uint32(asked)), *r.owner(), *r.owner(),
+		upload.Key, id, timestamp(modified(row)), classOf(row.TierAsked), *r.owner(), *r.owner(),
 		algorithm.Upper(), kind,
 	}
 }
@@ -50,16 +48,16 @@ func (r *request) listParts() error {
 		Bucket string
 		uploadEntry
 		partsPage
-	}{r.bucket, r.describeUpload(r.uploadID(), upload.Record), partsPage{PartNumberMarker: after, MaxParts: most}}
+	}{r.bucket, r.describeUpload(r.uploadID(), upload.Row), partsPage{PartNumberMarker: after, MaxParts: most}}
 	var parts []*messages.ListedFile
 	if most > 0 {
 		parts, out.IsTruncated, err = upload.Parts(r.ctx, multipart.PartName(int32(min(after, maxParts))), most)
 		if err != nil {
-			return err
+			return r.uploadError(err)
 		}
 	}
 	for _, part := range parts {
-		out.NextPartNumberMarker, _ = strconv.Atoi(path.Base(part.Path)) // only putPart names these files
+		out.NextPartNumberMarker, _ = strconv.Atoi(part.Path) // only putPart names these parts
 		entry := partEntry{
 			PartNumber: out.NextPartNumberMarker, LastModified: timestamp(modified(part.Row)), ETag: etagOf(part.Row),
 			Size: part.Row.SizeBytes,
@@ -111,15 +109,21 @@ func (r *request) listUploads() error {
 
 // firstUploads returns the entries of a page, and one more if there is one.
 func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
-	err = r.eachPage(model.UploadsDir, func(page *messages.ListReply) error {
-		for _, file := range page.Files {
-			u := r.describeUpload(strings.TrimPrefix(file.Path, model.UploadsDir), file.Row)
+	for next := ""; ; {
+		page, err := r.entries(&messages.List{
+			Of: messages.List_UPLOADS, Upload: &messages.MultipartRef{Bucket: r.bucket}, After: next,
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, listed := range page.Uploads {
+			u := r.describeUpload(listed.Ref.Name, listed.Row)
 			rest, wanted := strings.CutPrefix(u.Key, l.prefix)
 			if head, _, grouped := strings.Cut(rest, l.delimiter); grouped && l.delimiter != "" {
 				u = uploadEntry{Key: l.prefix + head + l.delimiter}
 			}
 			follows := u.Key > after.Key || u.Key == after.Key && after.UploadId != "" && u.UploadId > after.UploadId
-			if wanted && follows && metaBucket.In(file.Row.Meta) == r.bucket {
+			if wanted && follows {
 				found = append(found, u)
 			}
 		}
@@ -128,7 +132,8 @@ func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEnt
 		})
 		found = slices.Compact(found)
 		found = found[:min(len(found), l.most+1)]
-		return nil
-	})
-	return found, err
+		if next = page.Next; next == "" {
+			return found, nil
+		}
+	}
 }

@@ -51,7 +51,7 @@ func Complete(c *request.Call) error {
 		Choose: func(file *messages.FileAttributes, stored multipart.Parts) (multipart.Parts, error) {
 			return m.choose(ctx, u, file, stored)
 		},
-		Verify: func(file *messages.ListedFile) error { return m.verify(ctx, multipart.Parts{file}) },
+		Verify: func(file *messages.ListedFile) error { return m.verify(ctx, nil, multipart.Parts{file}) },
 	})
 	if lost := multipart.LostPart(err); lost != 0 {
 		return errPartMissing(int(lost), "was lost with its worker")
@@ -108,17 +108,17 @@ func readCompletion(c *request.Call) (*completion, error) {
 func (m *completion) choose(
 	ctx context.Context, u *multipart.Upload, file *messages.FileAttributes, parts multipart.Parts,
 ) (multipart.Parts, error) {
-	if begun := u.Record.Meta[metaTarget]; begun != m.target {
+	if begun := u.Row.Path; begun != m.target {
 		return nil, model.Errorf(model.CodeConflict, opComplete, "the upload was begun for the path %s", begun)
 	}
 	n := 0
 	for size := uint64(0); n == 0 || size < m.size; n++ {
-		if n == len(parts) || parts[n].Path != u.PartPath(multipart.PartName(int32(n+1))) {
+		if n == len(parts) || parts[n].Path != multipart.PartName(int32(n+1)) {
 			return nil, errPartMissing(n+1, "has not arrived")
 		}
 		size += parts[n].Row.SizeBytes
 	}
-	if err := m.verify(ctx, parts[:n]); err != nil {
+	if err := m.verify(ctx, u, parts[:n]); err != nil {
 		return nil, err
 	}
 	err := m.cond.ResolveDate(ctx, m.Env.Gateway, m.tenant, m.target)
@@ -144,8 +144,9 @@ func errPartMissing(number int, why string) error {
 		With("missing_part", strconv.Itoa(number))
 }
 
-// verify returns a conflict if the pieces are not the file that the client describes.
-func (m *completion) verify(ctx context.Context, pieces multipart.Parts) error {
+// verify returns a conflict if the pieces are not the file that the client describes. They are parts of u, or files
+// if that is nil.
+func (m *completion) verify(ctx context.Context, u *multipart.Upload, pieces multipart.Parts) error {
 	differs := func(field string, found any) error {
 		return model.Errorf(model.CodeConflict, opComplete, "the parts do not form this file: their %s is %v; "+
 			"GET /uploads/{id} shows what has arrived", field, found)
@@ -158,7 +159,7 @@ func (m *completion) verify(ctx context.Context, pieces multipart.Parts) error {
 	case len(m.sha256) == 0:
 		return nil
 	}
-	sum, err := m.hash(ctx, pieces)
+	sum, err := m.hash(ctx, u, pieces)
 	if errors.Is(err, files.ErrVersionGone) {
 		return multipart.ErrReplaced
 	}
@@ -169,7 +170,7 @@ func (m *completion) verify(ctx context.Context, pieces multipart.Parts) error {
 }
 
 // hash reads the pieces and returns their SHA-256.
-func (m *completion) hash(ctx context.Context, pieces multipart.Parts) (digest []byte, err error) {
+func (m *completion) hash(ctx context.Context, u *multipart.Upload, pieces multipart.Parts) (digest []byte, err error) {
 	held := request.Share{Of: m.Env.Batches, Owner: m.tenant, Part: credit.Shared}
 	defer held.Close()
 	if err := held.Take(files.AlignBytes); err != nil {
@@ -178,6 +179,9 @@ func (m *completion) hash(ctx context.Context, pieces multipart.Parts) (digest [
 	sum, buf := sha256.New(), make([]byte, files.AlignBytes)
 	for _, p := range pieces {
 		src := &files.Source{Gateway: m.Env.Gateway, Tenant: m.tenant, Path: p.Path, Row: p.Row}
+		if u != nil {
+			src.Part = u.Ref(p.Path)
+		}
 		for at, size := int64(0), int64(p.Row.SizeBytes); at < size; at += int64(len(buf)) {
 			if buf, err = src.Read(ctx, at, size, files.AlignBytes, buf[:0]); err != nil {
 				return nil, err

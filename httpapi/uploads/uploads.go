@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"maps"
-	"path"
 	"regexp"
 	"strconv"
 	"strings"
@@ -27,9 +26,8 @@ import (
 const (
 	// uploadMark begins the names of these uploads. Those of S3 and of links have other names.
 	uploadMark = "up"
-	// metaTarget is the entry of a record that has the path of the file.
-	metaTarget = model.MetaTarget
-	// uploadsPerPage is small because the parts of each listed upload are summed up.
+	// cursorRoot makes a path of the name of an upload, as a cursor requires.
+	cursorRoot     = "/uploads/"
 	uploadsPerPage = 50
 )
 
@@ -39,20 +37,24 @@ var uploadID = regexp.MustCompile(`^(` + uploadMark + `[0-9a-f]{32})-[0-9]{1,20}
 
 // uploadNamed returns a resumable upload. Its record has the tier, type and metadata of the file.
 func uploadNamed(c *request.Call, name string) *multipart.Upload {
-	return &multipart.Upload{Store: c.Env.Gateway, Log: c.Env.Config.Logger, Tenant: c.Tenant(), Name: name,
-		OnlyNewParts: true}
+	return &multipart.Upload{Store: c.Env.Gateway, Tenant: c.Tenant(), Name: name}
 }
 
-func idOfUpload(name string, record *messages.FileRow) string {
-	return name + "-" + strconv.FormatUint(record.Version, 10)
+func idOfUpload(name string, row *messages.MultipartRow) string {
+	return name + "-" + strconv.FormatUint(row.File.Version, 10)
+}
+
+func summarize(name string, row *messages.MultipartRow) api.Upload {
+	return api.Upload{
+		UploadID: idOfUpload(name, row), Path: row.Path, Tier: int(row.File.Tier), SizeBytes: row.SizeBytes,
+		StartedAt: render.Timestamp(row.File.ModifiedUnixMs),
+	}
 }
 
 func describeUpload(ctx context.Context, u *multipart.Upload) (api.Upload, error) {
-	a := api.Upload{
-		UploadID: idOfUpload(u.Name, u.Record), Path: u.Record.Meta[metaTarget], Tier: int(u.Record.Tier),
-		StartedAt: render.Timestamp(u.Record.ModifiedUnixMs),
-	}
+	a := summarize(u.Name, u.Row)
 	parts, _, err := u.Parts(ctx, "", multipart.AllParts)
+	a.SizeBytes = 0 // parts may have arrived since the row was read
 	for _, part := range parts {
 		a.SizeBytes += int64(part.Row.SizeBytes)
 		a.Parts = append(a.Parts, describePart(part.Path, part.Row))
@@ -60,8 +62,8 @@ func describeUpload(ctx context.Context, u *multipart.Upload) (api.Upload, error
 	return a, err
 }
 
-func describePart(at string, row *messages.FileRow) api.UploadPart {
-	number, _ := strconv.Atoi(path.Base(at)) // only PutPart names these files
+func describePart(name string, row *messages.FileRow) api.UploadPart {
+	number, _ := strconv.Atoi(name) // only PutPart names these parts
 	return api.UploadPart{
 		Number: number, SizeBytes: int64(row.SizeBytes), ChecksumCRC32C: string(parse.AppendChecksum(nil, row.Crc32C)),
 		SHA256: hex.EncodeToString(row.Digests.GetSha256()),
@@ -76,7 +78,7 @@ func requestedUpload(c *request.Call) (u *multipart.Upload, id string, err error
 		return nil, "", parse.BadTarget("%q is not an upload id; GET /uploads lists them", parse.Clip(id))
 	}
 	u = uploadNamed(c, match[1])
-	u.Owns = func(record *messages.FileRow) bool { return idOfUpload(u.Name, record) == id }
+	u.Owns = func(record *messages.MultipartRow) bool { return idOfUpload(u.Name, record) == id }
 	return u, id, nil
 }
 
@@ -98,20 +100,20 @@ func Begin(c *request.Call) error {
 	ctx := c.Context()
 	name := sha256.Sum256([]byte(req.Path + "\x00" + cmp.Or(req.IdempotencyKey, rand.Text())))
 	u := uploadNamed(c, uploadMark+hex.EncodeToString(name[:16]))
-	if req.Tier == model.TierUnset { // the record gets the tier of the file, so one that cannot be written fails now
+	if req.Tier == model.TierUnset {
 		status, err := c.Env.Gateway.Cluster(ctx)
 		if err != nil {
 			return err
 		}
 		req.Placed, _ = c.Env.Gateway.TierOf(status.GetCluster().GetTiers(), req.Path)
 	}
-	created, err := u.Begin(ctx, *req)
+	created, err := u.Begin(ctx, multipart.Target{File: multipart.Attributes(req)})
 	if err != nil {
 		return err
 	}
-	if r := u.Record; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType ||
+	if r := u.Row.File; r.TierAsked != uint32(req.Tier) || r.ContentType != req.ContentType ||
 		!maps.Equal(r.Meta, req.Meta) {
-		id := idOfUpload(u.Name, r)
+		id := idOfUpload(u.Name, u.Row)
 		return model.Errorf(model.CodeConflict, "begin upload", "the upload %s has this path and Idempotency-Key, but "+
 			"another tier, type or metadata; abort it, or take another key", id).With("upload_id", id)
 	}
@@ -141,14 +143,12 @@ func readBegin(c *request.Call) (req *model.PutRequest, err error) {
 	case c.Headers.Conditional() || req.Checksum != nil || len(c.Digests) > 0:
 		return nil, parse.BadHeader("conditions and checksums of the file belong to POST /uploads/{id}/complete")
 	}
-	// The file gets MetaUpload in place of metaTarget. It must fit then, too.
+	// The file gets MetaUpload in addition. It must fit then, too.
 	const longestID = 64
 	meta := model.DecodeMeta(req.Meta)
-	for _, target := range []string{strings.Repeat("x", longestID), req.Path} {
-		meta.Set(metaTarget, target)
-		if req.Meta, err = parse.EncodeMeta(&meta); err != nil {
-			return nil, parse.BadHeader("the path of an upload counts as metadata, and %s", parse.MessageOf(err))
-		}
+	meta.Set(multipart.MetaUpload, strings.Repeat("x", longestID))
+	if _, err := parse.EncodeMeta(&meta); err != nil {
+		return nil, parse.BadHeader("the id of an upload counts as metadata, and %s", parse.MessageOf(err))
 	}
 	return req, nil
 }
@@ -169,10 +169,12 @@ func Show(c *request.Call) error {
 // List answers GET /uploads.
 func List(c *request.Call) (err error) {
 	req := &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Prefix: model.UploadsDir + uploadMark, Limit: uploadsPerPage,
+		Header: &messages.Header{CheckedOnly: true}, Of: messages.List_UPLOADS, Upload: &messages.MultipartRef{},
+		Prefix: uploadMark, Limit: uploadsPerPage,
 	}
 	if req.Tenant = c.Tenant(); c.Params["cursor"] != "" {
-		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, req.Prefix, "")
+		req.After, err = parse.DecodeCursor(c.Params["cursor"], req.Tenant, cursorRoot, "")
+		req.After = strings.TrimPrefix(req.After, cursorRoot)
 	}
 	if err != nil {
 		return err
@@ -182,17 +184,12 @@ func List(c *request.Call) (err error) {
 	if err != nil {
 		return err
 	}
-	list := api.UploadList{Uploads: make([]api.Upload, len(page.Files))}
-	for i, f := range page.Files {
-		u := uploadNamed(c, path.Base(f.Path))
-		u.Record = f.Row
-		if list.Uploads[i], err = describeUpload(ctx, u); err != nil {
-			return err
-		}
-		list.Uploads[i].Parts = nil
+	list := api.UploadList{Uploads: make([]api.Upload, len(page.Uploads))}
+	for i, u := range page.Uploads {
+		list.Uploads[i] = summarize(u.Ref.Name, u.Row)
 	}
 	if page.Next != "" {
-		list.NextCursor = parse.EncodeCursor(req.Tenant, req.Prefix, "", page.Next)
+		list.NextCursor = parse.EncodeCursor(req.Tenant, cursorRoot, "", cursorRoot+page.Next)
 	}
 	return c.AnswerValue(list)
 }

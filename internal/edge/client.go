@@ -170,8 +170,7 @@ func (c *Client) Move(ctx context.Context, tenant, from, to string, overwrite bo
 	})
 }
 
-// Compose replaces several files of a tenant by one with their content. Nothing is copied, so they must have the tier
-// of the new file. It returns source_changed if one of them has another version by now.
+// Compose logs a ComposeFile. It returns source_changed if a part has another version by now.
 func (c *Client) Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error) {
 	return c.mutate(ctx, "compose", &messages.Compose{Header: &messages.Header{}, Compose: compose})
 }

@@ -74,6 +74,9 @@ func attributes(req *model.PutRequest, modified int64) *messages.FileAttributes 
 		ContentType: req.ContentType, Meta: req.Meta, ModifiedUnixMs: modified, Lock: messages.LockOf(req.Lock),
 		Digests: messages.DigestsOf(req.Digests), Public: req.Public, ReplayOf: req.ReplayOf,
 	}
+	if p := req.Part; p != nil {
+		f.Part = &messages.MultipartRef{Bucket: p.Bucket, Name: p.Upload, Id: p.UploadID, Part: p.Name}
+	}
 	if req.MustNotExist || req.MustExist || req.IfMatch || req.Source != "" {
 		f.Conditions = &messages.Conditions{
 			MustNotExist: req.MustNotExist, MustExist: req.MustExist, Versions: req.Versions, Source: req.Source,

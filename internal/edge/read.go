@@ -11,6 +11,12 @@ import (
 
 // Extents returns all extents of the version that row describes. It returns not_found if that version is gone.
 func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error) {
+	return c.extents(ctx, tenant, path, nil, row)
+}
+
+func (c *Client) extents(
+	ctx context.Context, tenant, path string, part *messages.MultipartRef, row *messages.FileRow,
+) ([]*messages.Extent, error) {
 	if row.Manifest == 0 {
 		return row.Extents, nil
 	}
@@ -18,7 +24,7 @@ func (c *Client) Extents(ctx context.Context, tenant, path string, row *messages
 	for uint64(len(extents)) < row.ManifestExtents {
 		r, err := consult[*messages.ReadManifestReply](ctx, c, "read manifest", &messages.ReadManifest{
 			Header: &messages.Header{}, Tenant: tenant, Path: path, Version: row.Version, VersionId: row.VersionID(),
-			First: uint64(len(extents)),
+			First: uint64(len(extents)), Part: part,
 		})
 		if err != nil {
 			return nil, err
@@ -181,7 +187,7 @@ func (c *Client) retierOne(
 	ctx context.Context, req *model.RetierRequest, path string, row *messages.FileRow, out *model.RetierResult,
 ) error {
 	if model.InRecordsDir(path) {
-		return nil // the parts of an upload must stay in the tier of their object
+		return nil // the files of a release never change
 	}
 	if model.Tier(row.Tier) == req.Tier {
 		out.Unchanged++

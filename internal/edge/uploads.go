@@ -8,8 +8,26 @@ import (
 
 // ChangeBucket creates, changes or deletes an S3 bucket.
 func (c *Client) ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error {
-	_, err := c.mutate(ctx, "change bucket", &messages.EditVersions{
-		Header: &messages.Header{}, Kind: &messages.EditVersions_Bucket{Bucket: change},
+	for {
+		result, err := c.mutate(ctx, "change bucket", &messages.EditVersions{
+			Header: &messages.Header{}, Kind: &messages.EditVersions_Bucket{Bucket: change},
+		})
+		if err != nil || result.Id == 0 {
+			return err
+		}
+	}
+}
+
+// ChangeMultipart logs a change of a multipart upload.
+func (c *Client) ChangeMultipart(ctx context.Context, m *messages.ChangeMultipart) (*messages.CommandResult, error) {
+	return c.mutate(ctx, "change upload", &messages.EditVersions{
+		Header: &messages.Header{}, Kind: &messages.EditVersions_Multipart{Multipart: m},
 	})
-	return err
+}
+
+// PartExtents is Extents for a part of an upload.
+func (c *Client) PartExtents(
+	ctx context.Context, tenant string, part *messages.MultipartRef, row *messages.FileRow,
+) ([]*messages.Extent, error) {
+	return c.extents(ctx, tenant, part.Label(), part, row)
 }

@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -30,23 +31,23 @@ type upload struct {
 
 func (s *Service) upload(ref *messages.LinkRef, entry *messages.LinkEntry) upload {
 	return upload{&multipart.Upload{
-		Store: s.cfg.Cluster, Log: s.cfg.Log, Go: s.cfg.Env.Go, Tenant: ref.Tenant, Name: link.UploadID(entry.Path),
+		Store: s.cfg.Cluster, Tenant: ref.Tenant, Name: link.UploadID(entry.Path),
 	}, entry}
 }
 
 // part returns the attributes of the part that begins at an offset.
 func (u upload) part(offset, length uint64, crc uint32) *messages.FileAttributes {
 	tier := u.entry.Row.Tier
+	ref := u.Ref(fmt.Sprintf("%016x-%d-%012x", u.entry.Stamp.Content, tier, offset))
 	return &messages.FileAttributes{
-		Tenant: u.Tenant, Path: u.PartPath(fmt.Sprintf("%016x-%d-%012x", u.entry.Stamp.Content, tier, offset)),
-		Tier: tier, SizeBytes: length, Crc32C: crc,
+		Tenant: u.Tenant, Path: ref.Label(), Part: ref, Tier: tier, SizeBytes: length, Crc32C: crc,
 	}
 }
 
 // chain returns the parts that hold the start of the file without a gap, where they end, and all other parts.
 func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, end uint64) {
 	for _, f := range stored {
-		if f.Path == u.part(end, 0, 0).Path {
+		if f.Path == u.part(end, 0, 0).Part.Part {
 			chain, end = append(chain, f), end+f.Row.SizeBytes
 		} else {
 			others = append(others, f)
@@ -58,14 +59,14 @@ func (u upload) chain(stored multipart.Parts) (chain, others multipart.Parts, en
 // joinChain replaces the parts at the start of the file by a single one, to make room under the tenant's file limit. It
 // ignores errors: the call for another part may have joined them first.
 func (u upload) joinChain(ctx context.Context) {
-	stored, _, _ := u.Parts(ctx, "", partsPerCompose)
+	stored, _, _ := u.Parts(ctx, "", model.MaxRemovedParts)
 	if chain, _, _ := u.chain(stored); len(chain) > 1 {
 		_, _ = u.Join(ctx, u.part(0, 0, 0), chain)
 	}
 }
 
 // linked returns the local state of an entry's path, or an error unless the link exists and covers it. The catalog
-// cannot check that when parts are written or removed: to it they are ordinary files. It also checks the entry's lock.
+// cannot check that when parts are written or removed: their upload names no path. It also checks the entry's lock.
 func (s *Service) linked(
 	ctx context.Context, ref *messages.LinkRef, entry *messages.LinkEntry,
 ) (*messages.LinkEntry, error) {
@@ -89,18 +90,20 @@ func (s *Service) begin(ctx context.Context, ref *messages.LinkRef, entry *messa
 		return 0, conflict("the receiving cluster has this change or a newer one by now")
 	}
 	u := s.upload(ref, entry)
-	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
-	if err != nil {
-		return 0, err
-	}
-	_, others, end := u.chain(stored)
-	if err := u.Remove(ctx, others); err != nil {
-		return 0, err
-	}
-	if _, err := u.Begin(ctx, model.PutRequest{Placed: model.Tier(entry.Row.Tier)}); err != nil {
+	if _, err := u.Begin(ctx, multipart.Target{File: &messages.FileAttributes{Tier: entry.Row.Tier}}); err != nil {
 		return 0, conflict("%s", reason(err)) // the cluster has just answered, so only this file is held
 	}
-	return end, nil
+	stored, _, err := u.Parts(ctx, "", multipart.AllParts)
+	_, others, end := u.chain(stored)
+	return end, holdIfEnded(cmp.Or(err, u.Remove(ctx, others)))
+}
+
+// holdIfEnded turns the end of an upload into a conflict, which concerns only its file.
+func holdIfEnded(err error) error {
+	if errors.Is(err, multipart.ErrNoUpload) {
+		return conflict("its upload has ended, and will begin again")
+	}
+	return err
 }
 
 // finish composes the file from its parts. After an error, the intact parts stay for the next try.
@@ -121,6 +124,9 @@ func (s *Service) finish(ctx context.Context, ref *messages.LinkRef, entry *mess
 			return u.choose(ctx, stored)
 		},
 	})
+	if err == nil {
+		_ = u.Abort(ctx) // the upload is left only if the catalog had a newer file, and would expire
+	}
 	return err
 }
 
@@ -136,7 +142,7 @@ func (u upload) choose(ctx context.Context, stored multipart.Parts) (joined mult
 		return chain, nil
 	}
 	var offset uint64
-	for parts := range slices.Chunk(chain, partsPerCompose) {
+	for parts := range slices.Chunk(chain, model.MaxRemovedParts) {
 		row, err := u.Join(ctx, u.part(offset, 0, 0), parts)
 		if err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -33,14 +34,14 @@ func TestCompose_JoinsManyPartsInStepsWithTheRightChecksums(t *testing.T) {
 	var chain []*messages.ListedFile
 	for part := range slices.Chunk(content, 7) {
 		row := &messages.FileRow{SizeBytes: uint64(len(part)), Crc32C: crc32.Checksum(part, castagnoli)}
-		chain = append(chain, &messages.ListedFile{Path: u.part(uint64(7*len(chain)), 0, 0).Path, Row: row})
+		chain = append(chain, &messages.ListedFile{Path: u.part(uint64(7*len(chain)), 0, 0).Part.Part, Row: row})
 	}
 	joined, err := u.choose(t.Context(), chain)
 	require.NoError(t, err)
-	require.Len(t, joined, 2)
-	for i, step := range slices.Collect(slices.Chunk(content, 7*partsPerCompose)) {
+	require.Len(t, joined, len(chain)/model.MaxRemovedParts+1)
+	for i, step := range slices.Collect(slices.Chunk(content, 7*model.MaxRemovedParts)) {
 		assert.Equal(t, crc32.Checksum(step, castagnoli), c.commands[i].File.Crc32C)
-		assert.Equal(t, c.commands[i].File.Path, joined[i].Path)
+		assert.Equal(t, c.commands[i].File.Part.Part, joined[i].Path)
 		assert.EqualValues(t, i+1, joined[i].Row.Version)
 	}
 }

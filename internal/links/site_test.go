@@ -6,7 +6,6 @@ import (
 	"hash/crc32"
 	"maps"
 	"math"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -26,7 +25,7 @@ type oneLink struct {
 	refusal error // of every put
 	changes []*messages.ChangeLink
 	files   []*messages.FileAttributes // that were put
-	touched []string                   // paths that were put or deleted
+	touched []string                   // paths that were put, and actions on uploads
 }
 
 func (c *oneLink) ReadLink(
@@ -61,15 +60,15 @@ func (c *oneLink) PutGroup(_ context.Context, puts []*messages.Put) (replies []*
 	return replies, nil
 }
 
-func (c *oneLink) Delete(_ context.Context, _, path string, _ *messages.Conditions) (*messages.CommandResult, error) {
-	c.touched = append(c.touched, path)
+func (c *oneLink) ChangeMultipart(_ context.Context, m *messages.ChangeMultipart) (*messages.CommandResult, error) {
+	c.touched = append(c.touched, m.Action.String())
 	return &messages.CommandResult{}, nil
 }
 
 func (c *oneLink) List(_ context.Context, m *messages.List) (*messages.ListReply, error) {
-	if strings.HasPrefix(m.Prefix, model.UploadsDir) {
-		record := &messages.ListedFile{Path: m.Prefix, Row: &messages.FileRow{Version: 1}}
-		return &messages.ListReply{Files: []*messages.ListedFile{record}}, nil
+	if m.Of == messages.List_UPLOADS {
+		row := &messages.MultipartRow{File: &messages.FileRow{Version: 1}}
+		return &messages.ListReply{Uploads: []*messages.ListedUpload{{Ref: m.Upload, Row: row}}}, nil
 	}
 	return &messages.ListReply{Files: c.parts}, nil
 }
@@ -180,12 +179,12 @@ func TestServe_RejectsALockedFileWithoutObjectLock(t *testing.T) {
 
 func TestServe_RemovesPartsThatDoNotMatchTheChecksumOfTheirFile(t *testing.T) {
 	entry := onlyPart(7, "/m/f").Entry
-	path := New(Config{Env: sequential{}}).upload(refOf(served), entry).part(0, 0, 0).Path
+	path := New(Config{Env: sequential{}}).upload(refOf(served), entry).part(0, 0, 0).Part.Part
 	c := &oneLink{parts: []*messages.ListedFile{{Path: path, Row: &messages.FileRow{SizeBytes: 3, Crc32C: 1}}}}
 	_, err := c.serve(t, 7, &messages.LinkCall{Kind: &messages.LinkCall_Finish{Finish: entry}})
 	assert.ErrorContains(t, err, "damaged")
 	assert.Empty(t, c.commands)
-	assert.Contains(t, c.touched, path)
+	assert.Contains(t, c.touched, "ABORT")
 }
 
 func TestServe_StoresOnlyAttributesThatAClientCouldHaveStored(t *testing.T) {
@@ -195,7 +194,7 @@ func TestServe_StoresOnlyAttributesThatAClientCouldHaveStored(t *testing.T) {
 	good := map[string]string{"user": "1", ":expires": "0", "/etag": "00"}
 	row.Meta = map[string]string{":content-security-policy": "x", "a b": "c", "nul": "\x00", "/redirect": "\r\nA: b"}
 	maps.Copy(row.Meta, good)
-	path := New(Config{Env: sequential{}}).upload(refOf(served), piece.Entry).part(0, 0, 0).Path
+	path := New(Config{Env: sequential{}}).upload(refOf(served), piece.Entry).part(0, 0, 0).Part.Part
 	piece.Part, c.parts = false, []*messages.ListedFile{{Path: path, Row: row}}
 	offer := &messages.LinkEntries{Entries: []*messages.LinkEntry{piece.Entry}}
 	for _, call := range []*messages.LinkCall{
@@ -218,7 +217,7 @@ func TestServe_StoresOnlyAttributesThatAClientCouldHaveStored(t *testing.T) {
 func TestServe_WritesNoRecordsEvenIfTheLinkHasAllFiles(t *testing.T) {
 	defer func(prefixes []string) { served.Scope.Prefixes = prefixes }(served.Scope.Prefixes)
 	served.Scope.Prefixes = []string{"/"}
-	for _, path := range []string{"/.s3/buckets/b", model.UploadsDir + "up00", model.PartsDir + "up00/00001"} {
+	for _, path := range []string{"/.s3/a", "/.s3/parts/up00/00001"} {
 		c, whole := &oneLink{}, onlyPart(7, path)
 		whole.Part = false
 		for _, piece := range []*messages.LinkPiece{whole, onlyPart(7, path)} {

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path"
 	"strconv"
-	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -15,9 +13,6 @@ import (
 const (
 	// MetaUpload is the system attribute of a file that has the ID of its Completion.
 	MetaUpload = model.MetaHidden + "upload"
-	// MetaTier and MetaAsked are system attributes of a record that is not stored in the tier of its file.
-	MetaTier  = model.MetaHidden + "tier"
-	MetaAsked = model.MetaHidden + "asked"
 
 	// completeTries bounds the tries of a completion while late repeats replace its parts.
 	completeTries = 5
@@ -36,7 +31,7 @@ var ErrReplaced error = model.Errorf(model.CodeConflict, "complete upload", "a p
 type Completion struct {
 	Path string
 	// Choose returns the parts that form the file, in order, or an error if they are not what the client describes. It
-	// adds the protocol's attributes and conditions to file, which has those of the record.
+	// adds the protocol's attributes and conditions to file, which has those of the upload.
 	Choose func(file *messages.FileAttributes, stored Parts) (Parts, error)
 	// ID is stored with the file, so that a repeated completion finds it. "" if the protocol has no need of that.
 	ID string
@@ -45,10 +40,10 @@ type Completion struct {
 }
 
 // Complete makes a file of the parts, without copying them, and returns its row without extents. The same log command
-// removes the record, so of a completion and an abort only one succeeds. A repeat returns the same file again.
+// ends the upload, so of a completion and an abort only one succeeds. A repeat returns the same file again.
 func (u *Upload) Complete(ctx context.Context, c Completion) (*messages.FileRow, error) {
 	row, err := u.tryComplete(ctx, c)
-	for try := 1; try < completeTries && reason(err) == reasonChanged; try++ {
+	for try := 1; try < completeTries && model.ReasonOf(err) == reasonChanged; try++ {
 		row, err = u.tryComplete(ctx, c)
 	}
 	if err == nil || c.ID == "" {
@@ -77,26 +72,14 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 	if err != nil {
 		return nil, err
 	}
-	tier, asked := Tiers(u.Record)
-	file := &messages.FileAttributes{
-		Path: c.Path, Tier: uint32(tier), TierAsked: uint32(asked), ContentType: u.Record.ContentType,
-		Meta: map[string]string{MetaUpload: c.ID}, Public: u.Record.Public,
-	}
-	maps.Copy(file.Meta, u.Record.Meta)
-	for _, name := range []string{model.MetaTarget, model.MetaBucket, model.MetaKey, MetaTier, MetaAsked} {
-		delete(file.Meta, name)
-	}
+	file := FileOf(u.Row)
+	file.Path, file.Meta = c.Path, map[string]string{MetaUpload: c.ID}
+	maps.Copy(file.Meta, u.Row.File.Meta)
 	chosen, err := c.Choose(file, stored)
 	if err != nil {
 		return nil, err
 	}
-	file.Conditions = cmp.Or(file.Conditions, &messages.Conditions{})
-	file.Conditions.Source, file.Conditions.SourceVersion = u.recordPath(), u.Record.Version
-	row, err := u.Join(ctx, file, chosen)
-	if err == nil {
-		u.cleanUp(ctx)
-	}
-	return row, err
+	return u.Join(ctx, file, chosen)
 }
 
 // Join replaces parts by one file, which may be a larger part. If a part has lost its content, Join deletes it, so that
@@ -104,44 +87,49 @@ func (u *Upload) tryComplete(ctx context.Context, c Completion) (*messages.FileR
 func (u *Upload) Join(ctx context.Context, file *messages.FileAttributes, parts Parts) (*messages.FileRow, error) {
 	file.Tenant = u.Tenant
 	file.SizeBytes, file.Crc32C = parts.Sum()
-	command := &messages.ComposeFile{File: file, Directory: model.PartsDir + u.Name}
-	for _, part := range parts {
-		command.Parts = append(command.Parts,
-			&messages.ComposePart{Name: path.Base(part.Path), Version: part.Row.Version})
-	}
-	result, err := u.Store.Compose(ctx, command)
-	if reason(err) == "upload_lost" {
-		lost := messages.FromError(err).Details["volume"]
+	result, err := u.compose(ctx, &messages.ComposeFile{File: file, Upload: u.Ref(""), Parts: parts.Named()})
+	if model.ReasonOf(err) == "upload_lost" {
+		lost := messages.FromError(err).Details["part"]
 		for i, part := range parts {
-			if name := path.Base(part.Path); strings.HasSuffix(lost, part.Path) {
+			if part.Path == lost {
 				return nil, cmp.Or[error](u.Remove(ctx, parts[i:i+1]), model.Errorf(model.CodeConflict,
-					"complete upload", "the part %s was lost, and must be sent again", name).With(detailLost, name))
+					"complete upload", "the part %s was lost, and must be sent again", lost).With(detailLost, lost))
 			}
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, orNoUpload(err)
 	}
-	row := &messages.FileRow{Version: result.Version, Versioned: result.Versioned}
-	row.ModifiedUnixMs = result.ModifiedUnixMs
-	row.SetAttributes(file)
-	return row, nil
+	return rowOf(file, result), nil
+}
+
+// compose logs a ComposeFile, after the steps that assemble parts with many extents. It returns ErrReplaced if another
+// request makes the assembly start again.
+func (u *Upload) compose(ctx context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
+	result, err := u.Store.Compose(ctx, m)
+	if model.ReasonOf(err) != model.ReasonNotAssembled {
+		return result, err
+	}
+	for assembly, more := uint64(0), true; more; assembly, more = result.Version, result.Id != 0 {
+		result, err = u.change(ctx,
+			&messages.ChangeMultipart{Action: messages.ChangeMultipart_ASSEMBLE, File: m.File, Parts: m.Parts})
+		if err != nil {
+			return nil, err
+		}
+		if assembly != 0 && result.Version != assembly {
+			return nil, ErrReplaced
+		}
+	}
+	if result, err = u.Store.Compose(ctx, m); model.ReasonOf(err) == model.ReasonNotAssembled {
+		return nil, ErrReplaced
+	}
+	return result, err
 }
 
 // LostPart returns the number of the part that made a completion fail because its content is lost, or 0.
 func LostPart(err error) int32 {
 	number, _ := strconv.ParseInt(messages.FromError(err).GetDetails()[detailLost], 10, 32) // 0 without one
 	return int32(number)
-}
-
-// Tiers returns the tier of a record's future file, and the one that its client has asked for.
-func Tiers(record *messages.FileRow) (tier, asked model.Tier) {
-	tier, named := model.ParseTier(record.Meta[MetaTier])
-	if !named {
-		return model.Tier(record.Tier), model.Tier(record.TierAsked)
-	}
-	asked, _ = model.ParseTier(record.Meta[MetaAsked]) // unset for "0"
-	return tier, asked
 }
 
 // Sum returns the size and the checksum of the concatenated parts.
@@ -151,6 +139,3 @@ func (parts Parts) Sum() (size uint64, crc uint32) {
 	}
 	return size, crc
 }
-
-// reason returns the catalog's name for a refusal, or "".
-func reason(err error) string { return messages.FromError(err).GetDetails()[model.DetailReason] }

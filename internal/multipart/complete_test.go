@@ -11,17 +11,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/model"
+	"tiercel/internal/multipart/multiparttest"
 	"tiercel/messages"
 )
 
 // store has files by path. Its Compose refuses the first `races` commands, as if a part had been replaced.
 type store struct {
-	Store
+	multiparttest.Uploads
 	files map[string]*messages.FileRow
 	races int
 }
 
 func (s *store) List(_ context.Context, req *messages.List) (*messages.ListReply, error) {
+	if req.Upload != nil {
+		return s.ListUploads(req)
+	}
 	page := &messages.ListReply{}
 	for _, path := range slices.Sorted(maps.Keys(s.files)) {
 		if strings.HasPrefix(path, req.Prefix) && path > req.After {
@@ -31,25 +35,16 @@ func (s *store) List(_ context.Context, req *messages.List) (*messages.ListReply
 	return page, nil
 }
 
-func (s *store) Delete(_ context.Context, _, path string, _ *messages.Conditions) (*messages.CommandResult, error) {
-	delete(s.files, path)
-	return &messages.CommandResult{}, nil
-}
-
-// isGone reports whether a write needs a source that does not exist.
-func (s *store) isGone(source string) bool { return source != "" && s.files[source] == nil }
-
 func (s *store) Put(_ context.Context, req *model.PutRequest) (*messages.PutReply, error) {
-	if s.isGone(req.Source) {
-		return nil, ErrReplaced
-	}
-	s.files[req.Path] = &messages.FileRow{Version: 8}
-	return &messages.PutReply{Row: s.files[req.Path]}, nil
+	return s.PutPart(req, &messages.FileRow{SizeBytes: uint64(req.Size)})
 }
 
 func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.CommandResult, error) {
-	if s.races--; s.races >= 0 || s.isGone(m.File.Conditions.Source) {
+	if s.races--; s.races >= 0 {
 		return nil, ErrReplaced
+	}
+	if err := s.EndUpload("", m.Upload); err != nil {
+		return nil, err
 	}
 	s.files[m.File.Path] = &messages.FileRow{Version: 9}
 	s.files[m.File.Path].SetAttributes(m.File)
@@ -58,13 +53,13 @@ func (s *store) Compose(_ context.Context, m *messages.ComposeFile) (*messages.C
 
 // begun returns an upload of S3 with two parts, and the completion that chooses the first.
 func begun(races int) (*store, *Upload, Completion) {
-	record := map[string]string{"a": "b", model.MetaBucket: "box", model.MetaKey: "f", MetaTier: "3", MetaAsked: "0"}
-	s := &store{races: races, files: map[string]*messages.FileRow{
-		model.UploadsDir + "u":     {Version: 1, Tier: 1, ContentType: "a/b", Meta: record},
-		model.PartsDir + "u/00001": {Version: 2, SizeBytes: 5},
-		model.PartsDir + "u/00002": {Version: 3, SizeBytes: 7},
-	}}
-	return s, &Upload{Store: s, Name: "u", Go: func(f func()) func() { return f }}, Completion{
+	s := &store{races: races, files: map[string]*messages.FileRow{}}
+	u, ctx := &Upload{Store: s, Bucket: "box", Name: "u"}, context.Background()
+	file := &messages.FileAttributes{Tier: 3, ContentType: "a/b", Meta: map[string]string{"a": "b"}}
+	_, _ = u.Begin(ctx, Target{File: file})
+	_, _ = u.PutPart(ctx, PartName(1), &model.PutRequest{Size: 5})
+	_, _ = u.PutPart(ctx, PartName(2), &model.PutRequest{Size: 7})
+	return s, u, Completion{
 		Path: "/box/f", ID: "u", Verify: func(*messages.ListedFile) error { return nil },
 		Choose: func(_ *messages.FileAttributes, stored Parts) (Parts, error) {
 			return stored[:1], nil
@@ -108,8 +103,7 @@ func TestComplete_RecognisesOnlyItsOwnRepeat(t *testing.T) {
 func TestComplete_FailsIfAnAbortComesFirst(t *testing.T) {
 	s, u, c := begun(0)
 	c.Choose = func(_ *messages.FileAttributes, stored Parts) (Parts, error) {
-		delete(s.files, u.recordPath()) // the abort has not removed the parts yet
-		return stored, nil
+		return stored, u.Abort(t.Context())
 	}
 	_, err := u.Complete(t.Context(), c)
 	assert.Equal(t, ErrNoUpload, err)

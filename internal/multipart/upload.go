@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
-	"strings"
-	"sync"
 
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -21,67 +18,108 @@ var ErrNoUpload error = model.Errorf(model.CodeNotFound, "find upload",
 type Store interface {
 	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
-	Delete(ctx context.Context, tenant, path string, cond *messages.Conditions) (*messages.CommandResult, error)
+	ChangeMultipart(ctx context.Context, change *messages.ChangeMultipart) (*messages.CommandResult, error)
 	Compose(ctx context.Context, compose *messages.ComposeFile) (*messages.CommandResult, error)
 }
 
 // Upload is one upload, for the duration of a request.
 type Upload struct {
 	Store        Store
-	Log          *slog.Logger
 	Tenant, Name string
-	// Owns reports whether a record is that of the upload which the request means. nil accepts every record.
-	Owns func(record *messages.FileRow) bool
-	// OnlyNewParts hides the parts that an earlier upload of the same name has left.
-	OnlyNewParts bool
-	// Go runs f concurrently. nil starts a goroutine.
-	Go func(f func()) (wait func())
-	// Record is set by Begin and Find. It has the attributes of the future file.
-	Record *messages.FileRow
+	Bucket       string // owns an upload of S3
+	// Owns reports whether a row is that of the upload which the request means. nil accepts every row.
+	Owns func(row *messages.MultipartRow) bool
+	// Row is set by Begin and Find. From then on, a later upload of the same name is not affected.
+	Row *messages.MultipartRow
 }
 
-// PartName returns the file name of a numbered part. Names sort as their numbers do.
+// PartName returns the name of a numbered part. Names sort as their numbers do.
 func PartName(number int32) string { return fmt.Sprintf("%05d", number) }
 
-// PartPath returns the path of the part with a name.
-func (u *Upload) PartPath(name string) string { return model.PartsDir + u.Name + "/" + name }
-
-func (u *Upload) recordPath() string { return model.UploadsDir + u.Name }
-
-func (u *Upload) put(ctx context.Context, req *model.PutRequest) (*messages.FileRow, error) {
-	req.Tenant = u.Tenant
-	reply, err := u.Store.Put(ctx, req)
-	return reply.GetRow(), cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put"))
+// Ref names a part, or with "" the upload.
+func (u *Upload) Ref(part string) *messages.MultipartRef {
+	return &messages.MultipartRef{Bucket: u.Bucket, Name: u.Name, Id: u.Row.GetFile().GetVersion(), Part: part}
 }
 
-// Begin finds the upload, or else stores its record with the attributes of req. It reports whether the upload is new.
-func (u *Upload) Begin(ctx context.Context, req model.PutRequest) (created bool, err error) {
-	req.Path, req.MustNotExist, req.Body, req.IdempotencyKey = u.recordPath(), true, strings.NewReader(""), ""
-	for {
-		if u.Record, err = u.record(ctx); err != nil || u.Record != nil {
-			return false, err
-		}
-		if u.Record, err = u.put(ctx, &req); model.CodeOf(err) != model.CodePreconditionFailed {
-			return err == nil, err
-		}
-	}
-}
-
-// Find reads the record as a quorum sees it, or returns ErrNoUpload.
-func (u *Upload) Find(ctx context.Context) (err error) {
-	if u.Record, err = u.record(ctx); err == nil && (u.Record == nil || u.Owns != nil && !u.Owns(u.Record)) {
+// orNoUpload returns err, with ErrNoUpload in place of the catalog's rejection.
+func orNoUpload(err error) error {
+	if model.ReasonOf(err) == model.ReasonNoMultipart {
 		return ErrNoUpload
 	}
 	return err
 }
 
-// record returns nil if no upload has the name.
-func (u *Upload) record(ctx context.Context) (*messages.FileRow, error) {
-	page, err := u.list(ctx, &messages.List{Prefix: u.recordPath(), Limit: 1})
-	if files := page.GetFiles(); len(files) > 0 && files[0].Path == u.recordPath() {
-		return files[0].Row, err
+func (u *Upload) change(ctx context.Context, m *messages.ChangeMultipart) (*messages.CommandResult, error) {
+	m.Tenant, m.Upload = u.Tenant, u.Ref("")
+	result, err := u.Store.ChangeMultipart(ctx, m)
+	return result, orNoUpload(err)
+}
+
+// Target describes the future file of an upload.
+type Target struct {
+	File        *messages.FileAttributes
+	Key         string // of S3
+	NeedsBucket bool   // the upload must not begin if the row of its bucket is gone
+}
+
+// Attributes returns the attributes that an upload keeps of a request.
+func Attributes(req *model.PutRequest) *messages.FileAttributes {
+	return &messages.FileAttributes{
+		Path: req.Path, Tier: uint32(cmp.Or(req.Tier, req.Placed)), TierAsked: uint32(req.Tier),
+		ContentType: req.ContentType, Meta: req.Meta, Public: req.Public,
 	}
-	return nil, err
+}
+
+// FileOf returns the attributes with which an upload began.
+func FileOf(row *messages.MultipartRow) *messages.FileAttributes {
+	f := row.File
+	return &messages.FileAttributes{
+		Path: row.Path, Tier: f.Tier, TierAsked: f.TierAsked, ContentType: f.ContentType, Meta: f.Meta,
+		Public: f.Public,
+	}
+}
+
+// Begin finds the upload, or else creates it. It reports whether the upload is new.
+func (u *Upload) Begin(ctx context.Context, t Target) (created bool, err error) {
+	for {
+		if err := u.read(ctx); err != nil || u.Row != nil {
+			return false, err
+		}
+		result, err := u.change(ctx, &messages.ChangeMultipart{
+			Action: messages.ChangeMultipart_BEGIN, File: t.File, Key: t.Key, NeedsBucket: t.NeedsBucket,
+		})
+		if err == nil {
+			u.Row = &messages.MultipartRow{File: rowOf(t.File, result), Path: t.File.Path, Key: t.Key}
+		}
+		if model.CodeOf(err) != model.CodePreconditionFailed {
+			return err == nil, err
+		}
+	}
+}
+
+func rowOf(file *messages.FileAttributes, r *messages.CommandResult) *messages.FileRow {
+	row := &messages.FileRow{Version: r.Version, Versioned: r.Versioned, ModifiedUnixMs: r.ModifiedUnixMs}
+	row.SetAttributes(file)
+	return row
+}
+
+// Find reads the row as a quorum sees it, or returns ErrNoUpload.
+func (u *Upload) Find(ctx context.Context) error {
+	err := u.read(ctx)
+	if err == nil && (u.Row == nil || u.Owns != nil && !u.Owns(u.Row)) {
+		return ErrNoUpload
+	}
+	return err
+}
+
+// read sets Row, to nil if no upload has the name.
+func (u *Upload) read(ctx context.Context) error {
+	u.Row = nil
+	page, err := u.list(ctx, &messages.List{Of: messages.List_UPLOADS, Upload: u.Ref(""), Prefix: u.Name, Limit: 1})
+	if found := page.GetUploads(); len(found) > 0 && found[0].Ref.Name == u.Name {
+		u.Row = found[0].Row
+	}
+	return err
 }
 
 func (u *Upload) list(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
@@ -92,112 +130,55 @@ func (u *Upload) list(ctx context.Context, req *messages.List) (*messages.ListRe
 // PutPart stores the content of req as a part, in place of an earlier one of its name. It returns ErrNoUpload, and
 // stores nothing, if the upload has ended since Find.
 func (u *Upload) PutPart(ctx context.Context, name string, req *model.PutRequest) (*messages.FileRow, error) {
-	req.Path, req.Source, req.SourceVersion = u.PartPath(name), u.recordPath(), u.Record.Version
-	req.Placed, req.Tier = Tiers(u.Record)
-	row, err := u.put(ctx, req)
-	if reason(err) == reasonChanged { // the record, or the file from which the part is copied
-		if gone := u.Find(ctx); gone != nil {
-			return nil, gone
-		}
-	}
-	return row, err
+	req.Tenant, req.Path = u.Tenant, u.Ref(name).Label()
+	req.Part = &model.Part{Bucket: u.Bucket, Upload: u.Name, UploadID: u.Row.File.Version, Name: name}
+	req.Placed, req.Tier = model.Tier(u.Row.File.Tier), model.Tier(u.Row.File.TierAsked)
+	reply, err := u.Store.Put(ctx, req)
+	return reply.GetRow(), orNoUpload(cmp.Or(err, reply.GetError().Err("put"), reply.GetResult().Err("put")))
 }
 
-// Parts are files in the directory of an upload.
+// Parts are parts of an upload, with their names as paths.
 type Parts []*messages.ListedFile
+
+// Named returns the parts as a command names them.
+func (parts Parts) Named() (named []*messages.ComposePart) {
+	for _, part := range parts {
+		named = append(named, &messages.ComposePart{Name: part.Path, Version: part.Row.Version})
+	}
+	return named
+}
 
 // AllParts is more than any upload has.
 const AllParts = 1 << 30
 
 // Parts returns up to most parts whose name is greater than after, and reports whether there are more.
 func (u *Upload) Parts(ctx context.Context, after string, most int) (parts Parts, more bool, _ error) {
-	if after != "" {
-		after = u.PartPath(after)
-	}
 	for more = true; more && len(parts) < most; more = after != "" {
 		page, err := u.list(ctx, &messages.List{
-			Prefix: u.PartPath(""), After: after, Limit: uint32(min(most-len(parts), model.MaxListLimit)),
+			Of: messages.List_PARTS, Upload: u.Ref(""), After: after,
+			Limit: uint32(min(most-len(parts), model.MaxListLimit)),
 		})
 		if err != nil {
-			return nil, false, err
+			return nil, false, orNoUpload(err)
 		}
-		for _, part := range page.Files {
-			if !u.OnlyNewParts || part.Row.Version > u.Record.Version {
-				parts = append(parts, part)
-			}
-		}
-		after = page.Next
+		parts, after = append(parts, page.Files...), page.Next
 	}
 	return parts, more, nil
 }
 
-// Abort ends the upload that Find has found. It returns ErrNoUpload if the upload has ended since.
+// Abort ends the upload with its parts. It returns ErrNoUpload if the upload has ended already.
 func (u *Upload) Abort(ctx context.Context) error {
-	err := u.delete(ctx, u.recordPath(), u.Record)
-	if isGone(err) {
-		return ErrNoUpload
-	}
-	if err == nil {
-		u.cleanUp(ctx)
-	}
+	_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_ABORT})
 	return err
 }
-
-// cleanUp deletes what is left of an upload that has ended. Another upload may take the same name at any moment, and
-// keeps its parts.
-func (u *Upload) cleanUp(ctx context.Context) {
-	var next *messages.FileRow
-	left, _, err := u.Parts(ctx, "", AllParts)
-	if err == nil {
-		next, err = u.record(ctx) // after the listing: an upload that begins later has no part in it
-	}
-	if next.GetVersion() == u.Record.Version { // the catalog had a newer file of a link
-		left, next = append(left, &messages.ListedFile{Path: u.recordPath(), Row: next}), nil
-	}
-	if err == nil {
-		err = u.Remove(context.WithoutCancel(ctx), slices.DeleteFunc(left, func(part *messages.ListedFile) bool {
-			return next != nil && part.Row.Version > next.Version
-		}))
-	}
-	if err != nil {
-		u.Log.Warn("parts of an upload that has ended could not be removed; they will expire",
-			"upload", u.Name, "error", err)
-	}
-}
-
-const deletesAtOnce = 32
 
 // Remove deletes parts, except those that were stored again since they were listed.
 func (u *Upload) Remove(ctx context.Context, parts Parts) error {
-	for some := range slices.Chunk(parts, deletesAtOnce) {
-		errs, waits := make([]error, len(some)), make([]func(), len(some))
-		for i, part := range some {
-			waits[i] = u.start(func() { errs[i] = u.delete(ctx, part.Path, part.Row) })
-		}
-		for _, wait := range waits {
-			wait()
-		}
-		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !isGone(err) }); i >= 0 {
-			return errs[i]
+	for some := range slices.Chunk(parts.Named(), model.MaxRemovedParts) {
+		_, err := u.change(ctx, &messages.ChangeMultipart{Action: messages.ChangeMultipart_REMOVE_PARTS, Parts: some})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
-}
-
-func (u *Upload) start(f func()) (wait func()) {
-	if u.Go != nil {
-		return u.Go(f)
-	}
-	var done sync.WaitGroup
-	done.Go(f)
-	return done.Wait
-}
-
-func (u *Upload) delete(ctx context.Context, path string, row *messages.FileRow) error {
-	_, err := u.Store.Delete(ctx, u.Tenant, path, &messages.Conditions{Versions: []uint64{row.Version}})
-	return err
-}
-
-func isGone(err error) bool {
-	return model.CodeOf(err) == model.CodeNotFound || model.CodeOf(err) == model.CodePreconditionFailed
 }

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"archive/tar"
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -193,7 +194,7 @@ func (k *fileSaver) tenants(from uint64) error {
 	tenants, _ := k.cat.Tenants("", math.MaxInt32, false)
 	for _, t := range tenants {
 		k.buckets(t.Name)
-		if err := k.tenant(t.Name, from); err != nil {
+		if err := cmp.Or(k.tenant(t.Name, from), k.uploads(t.Name, from)); err != nil {
 			return model.Errorf(model.CodeOf(err), "keep forgotten files",
 				"the files of %s that only this log knows cannot be kept in %s: %w", t.Name, k.dir, err)
 		}

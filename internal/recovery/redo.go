@@ -18,6 +18,7 @@ import (
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/internal/multipart"
 	"tiercel/messages"
 	"tiercel/store/vfs"
 )
@@ -26,13 +27,12 @@ import (
 type Cluster interface {
 	Cluster(ctx context.Context) (*messages.ClusterStatusReply, error)
 	Ask(ctx context.Context, request messages.Headed) (messages.Answer, error)
-	List(ctx context.Context, req *messages.List) (*messages.ListReply, error)
+	multipart.Store
 	Stat(ctx context.Context, tenant, path string, withVolumes bool) (*messages.StatReply, error)
 	Extents(ctx context.Context, tenant, path string, row *messages.FileRow) ([]*messages.Extent, error)
 	ChangeBucket(ctx context.Context, change *messages.ChangeBucket) error
 	ProbeExtent(ctx context.Context, e *messages.Extent) error
 	ReadAside(ctx context.Context, node string, e *messages.Extent) ([]byte, error)
-	Put(ctx context.Context, req *model.PutRequest) (*messages.PutReply, error)
 	CopyVersion(
 		ctx context.Context, from string, row *messages.FileRow, req *model.PutRequest,
 	) (*messages.PutReply, error)
@@ -153,7 +153,7 @@ func (r *redoing) redoAll(ctx context.Context) error {
 			return err
 		}
 		if len(r.waiting) == 0 {
-			if err := r.writeNamed(); err != nil {
+			if err := cmp.Or(r.storeUploads(ctx), r.writeNamed()); err != nil {
 				return err
 			}
 			list := path.Join(r.dir, lostPartFile)

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -182,7 +183,7 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 	if r.copying {
 		return nil
 	}
-	return r.removeBuckets(ctx, tenant)
+	return cmp.Or(r.removeUploads(ctx, tenant), r.removeBuckets(ctx, tenant))
 }
 
 // removeOne deletes one version of a file, unless its content is still needed: by a file that waits for room, or by a
@@ -225,11 +226,9 @@ func candidates(row *messages.FileRow, similar []*messages.LostFile) (found []*m
 	return found
 }
 
-// unlessLinked returns nil if a change was refused because only a link may make it: in its target, or in one of its
-// uploads. The link brings it back.
+// unlessLinked returns nil if a change was refused because its path is the target of a link, which brings it back.
 func unlessLinked(err error) error {
-	switch model.ReasonOf(err) {
-	case "link_target", "link_upload_ended":
+	if model.ReasonOf(err) == "link_target" {
 		return nil
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -22,6 +21,7 @@ import (
 
 // playedCluster has one tenant. Its log continued from entry 100, without the changes that the node has.
 type playedCluster struct {
+	unplayed
 	files     map[string]*messages.FileRow
 	room      int  // so many more files fit
 	unchecked bool // there is no master
@@ -203,6 +203,5 @@ func TestRedo_RenamesEachOfSeveralFilesWithTheSameCRC(t *testing.T) {
 	assert.Equal(t, []string{"/new", "/to/a", "/to/b"}, slices.Sorted(maps.Keys(c.files)))
 }
 
-func (*playedCluster) ChangeBucket(context.Context, *messages.ChangeBucket) error {
-	return errors.ErrUnsupported
-}
+// unplayed has the methods that these tests never reach.
+type unplayed = Cluster

@@ -61,7 +61,8 @@ var layers = []layer{
 	},
 	{
 		dir: "actors/simtest", outside: anyModule,
-		may: append([]string{"internal/releases", "internal/edge", "internal/links"}, allActors...),
+		may: append([]string{"internal/releases", "internal/edge", "internal/links", "internal/multipart"},
+			allActors...),
 	},
 	{dir: "internal/edge", may: append([]string{"internal/credit", "internal/edge"}, allActors...), outside: anyModule},
 	{dir: "actors/master/mastertest", may: []string{"cluster/model", "messages", "actors/runtime"}, outside: anyModule},
@@ -72,7 +73,7 @@ var layers = []layer{
 		},
 		tests: []string{"actors/runtime", "actors/master/mastertest", "actors/master/placement"}, outside: anyModule,
 	},
-	{dir: "internal/recovery", may: []string{"cluster", "messages", "store"}, outside: anyModule},
+	{dir: "internal/recovery", may: []string{"cluster", "messages", "store", "internal/multipart"}, outside: anyModule},
 	{dir: "internal/links", may: []string{"cluster", "messages", "internal/multipart"}, outside: anyModule},
 	{
 		dir: "actors/*", may: []string{"cluster", "messages", "store", "actors/runtime/."},
@@ -108,7 +109,7 @@ var layers = []layer{
 		outside: anyModule},
 	{dir: "internal/version"},
 	{dir: "internal/releases", may: []string{"cluster/model", "cluster/release", "messages"}},
-	{dir: "internal/multipart", may: []string{"cluster/model", "messages"}},
+	{dir: "internal/multipart", may: []string{"cluster/model", "messages", "internal/multipart"}},
 	{dir: "internal/apidoc", may: []string{"cluster/settings", "messages"}, outside: protoOnly},
 	{dir: "internal", outside: anyModule, never: frameless},
 }

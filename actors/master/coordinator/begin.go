@@ -137,6 +137,7 @@ func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	usage := &messages.QuotaStand{Writes: make([]*messages.QuotaQuestion, 0, n)}
 	for _, a := range q.checking {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{
+			Part:   a.item.Part,
 			Tenant: a.item.Tenant, Path: a.item.Path, Tier: a.item.Tier, Bytes: max(a.item.WriteBytes, a.item.Bytes),
 		})
 	}

@@ -42,7 +42,7 @@ func (c *State) planBy(rules lifecycle.Rules, tenant, path string, row *messages
 	}
 	return rules.Plan(lifecycle.File{
 		Path: path, Row: row, BornMs: int64(row.AgesFromMs), Versioned: c.RuleFor(tenant, path) != nil,
-	}, c.ClusterRow.GetSettings().GetUploadExpirySeconds())
+	})
 }
 
 // Plan returns what will be done with a row, which may be nil, as the catalog is now.
@@ -56,8 +56,7 @@ func (c *State) Plan(tenant, path string, row *messages.FileRow) lifecycle.Plan 
 		p.MoveAt, p.Tier = 0, 0 // or clusters with different rules would move the file to and fro
 	}
 	switch {
-	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil,
-		strings.HasPrefix(path, model.PartsDir) && c.Exists(namespace.FileKey(tenant, namespace.RecordOf(path))):
+	case row.DeleteMarker && p.RemoveAt != 0 && c.VersionBefore(tenant, path, row.VersionID()) != nil:
 		p.RemoveAt = 0
 	case l == nil || row.Old():
 	case row.LinkStamp.GetLink() != l.Row.Scope.Id || c.Exists(l.PendingKey(path)): // it was not sent yet
@@ -91,6 +90,8 @@ func (c *State) scheduled(tenant, path string) bool {
 func (c *State) Schedule(key string) {
 	if name, isStaging := strings.CutPrefix(key, table.Stagings.Prefix); isStaging {
 		c.setDeadlines(key, c.StagingPlan(name))
+	} else if name, isUpload := strings.CutPrefix(key, table.PrefixMultipart); isUpload {
+		c.setDeadlines(key, c.UploadPlan(name))
 	} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); c.scheduled(tenant, path) {
 		c.setDeadlines(key, c.Plan(tenant, path, c.FileAt(key)))
 	}
@@ -115,15 +116,11 @@ func (c *State) setDeadlines(key string, p lifecycle.Plan) {
 	}
 }
 
-// ScheduleWaiting schedules the rows that have waited for the removal of a file row: the parts of an upload for their
-// record, and a delete marker for the versions that it hides.
+// ScheduleWaiting schedules a delete marker that has waited for the removal of the versions that it hides.
 func (c *State) ScheduleWaiting(key string) {
 	tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
 	if !c.scheduled(tenant, path) {
 		return
-	}
-	if id, isRecord := strings.CutPrefix(path, model.UploadsDir); isRecord {
-		c.Reschedule(namespace.FileKey(tenant, model.PartsDir+id+"/"))
 	}
 	if prefix := namespace.OldPrefix(tenant, path); strings.HasPrefix(key, prefix) {
 		if oldest := c.lastBefore(prefix, key); oldest != "" {

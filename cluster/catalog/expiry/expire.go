@@ -58,7 +58,8 @@ func (c *State) expiryBusy() bool {
 	key, _ := c.Seek(dueRemove)
 	at, _, _ := parseDeadline(key, dueRemove)
 	x := c.Clock
-	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy()
+	return c.Due(at) || c.Scans > 0 || c.Garbage > 0 || x.Cursor != "" || x.Unlinked || c.ReleasesBusy() ||
+		c.Has(table.PrefixEndedParts)
 }
 
 // Expire does a bounded part of each kind of work that is due.
@@ -69,6 +70,7 @@ func (c *State) Expire(e core.Entry, _ *messages.Expire) *messages.CommandResult
 	c.expireRows(e)
 	c.ExpirePins()
 	c.expireLinkRows(e)
+	c.SweepParts()
 	c.reportRemovals(e)
 	res := &messages.CommandResult{Version: e.Index}
 	if c.expiryBusy() {
@@ -85,6 +87,10 @@ func (c *State) expireRows(e core.Entry) {
 		at, owner, _ := parseDeadline(key, dueRemove)
 		if !c.Due(at) {
 			break
+		}
+		if name, isUpload := strings.CutPrefix(owner, table.PrefixMultipart); isUpload {
+			c.expireUpload(name)
+			continue
 		}
 		if name, isStaging := strings.CutPrefix(owner, table.Stagings.Prefix); isStaging {
 			if rows += c.expireStaging(e, name); c.Exhausted() {
@@ -107,12 +113,6 @@ func (c *State) expireRows(e core.Entry) {
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
 		case model.InReleasesDir(path):
 			rows += c.expireRelease(e, tenant, path)
-		case model.InRecordsDir(path):
-			c.NoteRemoval(e, tenant)
-			c.DropRow(tenant, path, row)
-			if strings.HasPrefix(path, model.UploadsDir) {
-				c.totals().Uploads++
-			}
 		default:
 			c.deleteByRule(e, tenant, path)
 			c.totals().Expired = c.totals().Expired.Plus(1, row.SizeBytes)

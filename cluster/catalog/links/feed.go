@@ -23,14 +23,14 @@ import (
 // otherwise stamped and queued. The rules of files know nothing of links.
 func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	file := cmp.Or(e.Cmd.GetPutFile().GetFile(), e.Cmd.GetCommitUpload().GetFile(), e.Cmd.GetComposeFile().GetFile())
+	if file.GetPart() != nil {
+		return c.ApplyLocal(e)
+	}
 	if file.GetLinkStamp() != nil {
 		return c.receiveFile(e, file)
 	}
 	if len(c.Links) == 0 {
 		return c.ApplyLocal(e)
-	}
-	if c.orphanPart(file) {
-		return refusal.New("link_upload_ended")
 	}
 	if m := e.Cmd.GetChangeRelease(); m != nil {
 		if e.Linked = c.overlapsLink(m.Tenant, m.Directory) || c.overlapsLink(m.Tenant, m.From); !e.Linked {
@@ -100,20 +100,12 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		}
 		return tenant, []string{path}
 	}
-	paths = []string{file.GetPath()}
-	for _, part := range cmd.GetComposeFile().GetParts() {
-		if path := cmd.GetComposeFile().Directory + "/" + part.GetName(); path != paths[0] {
-			paths = append(paths, path)
-		}
-	}
-	return file.GetTenant(), paths
+	return file.GetTenant(), []string{file.GetPath()}
 }
 
 // keepsContent reports whether a write gives a file only another tier or other attributes.
 func keepsContent(cmd *messages.Command, file *messages.FileAttributes, old *messages.FileRow) bool {
-	compose := cmd.GetComposeFile()
-	return file != nil && namespace.SameContent(file, old) ||
-		len(compose.GetParts()) == 1 && compose.Directory+"/"+compose.Parts[0].GetName() == file.GetPath()
+	return file != nil && namespace.SameContent(file, old) || cmd.GetComposeFile().GetOwnVersion() != 0
 }
 
 // noteChange stamps and queues a local change of a path. row is its new file, or nil.

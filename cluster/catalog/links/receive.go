@@ -2,7 +2,6 @@ package links
 
 import (
 	"maps"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -74,7 +73,7 @@ func (c *State) received(e core.Entry, l *End, incoming, local *messages.LinkEnt
 	}
 	c.noteStamp(l, local.Path, incoming.Stamp, incoming.Row == nil)
 	c.dequeue(l, local.Path)
-	c.dropFiles(l, c.arriving(l, local.Path))
+	c.EndMultipart(l.Row.Scope.Tenant, arriving(local.Path))
 }
 
 // keepConflict stores the file that has lost a conflict at a path.
@@ -225,41 +224,19 @@ const maxWholeBytes = 4 << 20
 func (c *State) awaitContent(
 	l *End, in, local *messages.LinkEntry, charge quota.Usage, verdict messages.LinkVerdict,
 ) messages.LinkVerdict {
-	parts := c.arriving(l, in.Path)
-	for _, part := range parts {
-		charge = charge.Minus(quota.Charged(part.Row))
-	}
-	inParts := len(parts) > 0 || in.Row.SizeBytes > maxWholeBytes
-	if len(parts) > model.MaxListLimit || // not all of them were counted
-		c.checkRoom(l, in, local, charge) == nil && (!inParts || c.CheckQuota(l.Row.Scope.Tenant, charge) == nil) {
+	upload := c.Multipart(l.Row.Scope.Tenant, arriving(in.Path))
+	charge = charge.Minus(quota.ChargeMultipart(upload))
+	inParts := upload != nil || in.Row.SizeBytes > maxWholeBytes
+	if c.checkRoom(l, in, local, charge) == nil && (!inParts || c.CheckQuota(l.Row.Scope.Tenant, charge) == nil) {
 		return verdict
 	}
-	c.dropFiles(l, parts)
+	c.EndMultipart(l.Row.Scope.Tenant, arriving(in.Path))
 	return messages.LinkVerdict_LINK_NO_QUOTA
 }
 
-// arriving returns the first page of the parts in which a path is arriving, and their record, or nothing. Further parts
-// expire once the record is gone.
-func (c *State) arriving(l *End, path string) []*messages.ListedFile {
-	tenant, id := l.Row.Scope.Tenant, link.UploadID(path)
-	record := c.FileAt(namespace.FileKey(tenant, model.UploadsDir+id))
-	if record == nil {
-		return nil
-	}
-	parts, _, _ := c.List(tenant, model.PartsDir+id+"/", "", "", model.MaxListLimit)
-	return append(parts, &messages.ListedFile{Path: model.UploadsDir + id, Row: record})
-}
-
-// orphanPart reports whether a write, which may be nil, stores a part for a link's upload that has ended.
-func (c *State) orphanPart(file *messages.FileAttributes) bool {
-	return strings.HasPrefix(file.GetPath(), model.PartsDir+link.UploadPrefix) &&
-		!c.Exists(namespace.FileKey(file.Tenant, namespace.RecordOf(file.Path)))
-}
-
-func (c *State) dropFiles(l *End, files []*messages.ListedFile) {
-	for _, f := range files {
-		c.DropRow(l.Row.Scope.Tenant, f.Path, f.Row)
-	}
+// arriving names the upload in which a large file arrives.
+func arriving(path string) *messages.MultipartRef {
+	return &messages.MultipartRef{Name: link.UploadID(path)}
 }
 
 // changesInPlace reports whether a file from a link replaces a local one, which may be nil, without a new version. Of a

@@ -83,7 +83,7 @@ func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) 
 		}
 	}
 	if res.GetCode() == "" {
-		c.dropFiles(l, c.arriving(l, file.Path))
+		c.EndMultipart(l.Row.Scope.Tenant, arriving(file.Path))
 	}
 	return res
 }
@@ -101,9 +101,7 @@ func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts
 			stored, wanted = release.FilesDir(place.Directory, place.Key), append(wanted, i)
 			fits = fits && verdict != messages.LinkVerdict_LINK_NO_QUOTA
 			more = more.Plus(c.ChargeFor(link.Attributes(tenant, in)))
-			for _, part := range c.arriving(l, in.Path) {
-				more = more.Minus(quota.Charged(part.Row))
-			}
+			more = more.Minus(quota.ChargeMultipart(c.Multipart(tenant, arriving(in.Path))))
 		}
 	}
 	if stored == "" || fits && c.CheckQuota(tenant, more) == nil {
@@ -111,7 +109,7 @@ func (c *State) checkReleaseRoom(l *End, entries []*messages.LinkEntry, verdicts
 	}
 	c.dropIncomplete(l, stored)
 	for _, i := range wanted {
-		c.dropFiles(l, c.arriving(l, entries[i].Path))
+		c.EndMultipart(l.Row.Scope.Tenant, arriving(entries[i].Path))
 		verdicts[i] = byte(messages.LinkVerdict_LINK_NO_QUOTA)
 	}
 }

@@ -28,12 +28,22 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
-	held, refused := c.CheckExtents(put.Extents, file.Tier)
+	row, refused := c.RowOfPut(e, put)
 	if refused != nil {
 		return refused
 	}
+	return c.ReplaceFile(e, file, key, old, row)
+}
+
+// RowOfPut checks the extents of a write, and returns its NewRow with them. The caller must store the row.
+func (c *State) RowOfPut(e core.Entry, put *messages.PutFile) (*messages.FileRow, *messages.CommandResult) {
+	file := put.File
+	held, refused := c.CheckExtents(put.Extents, file.Tier)
+	if refused != nil {
+		return nil, refused
+	}
 	if held != file.SizeBytes {
-		return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
+		return nil, refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
 			refusal.Decimal(held))
 	}
 	row := c.NewRow(e, file)
@@ -43,7 +53,7 @@ func (c *State) PutFile(e core.Entry, put *messages.PutFile) *messages.CommandRe
 		row.Manifest, row.ManifestExtents = e.Index, uint64(len(put.Extents))
 		c.WriteManifest(e.Index, 0, put.Extents)
 	}
-	return c.ReplaceFile(e, file, key, old, row)
+	return row, nil
 }
 
 // putShared stores a copy that refers to the records of its source. A staged copy of a published file also shares
@@ -79,7 +89,7 @@ func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.Com
 	}
 	key := FileKey(del.Tenant, del.Path)
 	old := c.FileAt(key)
-	if refused := checkConditions(del.Conditions, old); refused != nil {
+	if refused := CheckConditions(del.Conditions, old); refused != nil {
 		return refused
 	}
 	if c.RuleFor(del.Tenant, del.Path) != nil && (old != nil || del.Conditions.GetMarkMissing()) {
@@ -95,7 +105,7 @@ func (c *State) DeleteFile(e core.Entry, del *messages.DeleteFile) *messages.Com
 	}
 	c.Remove(key)
 	c.NoteRemoval(e, del.Tenant)
-	c.releaseFile(old)
+	c.ReleaseFile(old)
 	c.Charge(del.Tenant, nil, old)
 	return &messages.CommandResult{Version: e.Index, Tier: old.Tier}
 }
@@ -143,7 +153,7 @@ func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messag
 	c.NoteRemoval(e, move.Tenant)
 	c.SetRow(FileKey(move.Tenant, move.To), row)
 	if old != nil {
-		c.releaseFile(old)
+		c.ReleaseFile(old)
 		c.Charge(move.Tenant, nil, old)
 	}
 	return FileResult(row, old)
@@ -154,7 +164,7 @@ func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messag
 func (c *State) CheckReplace(
 	file *messages.FileAttributes, old *messages.FileRow, freed quota.Usage,
 ) *messages.CommandResult {
-	if refused := checkConditions(file.Conditions, old); refused != nil {
+	if refused := CheckConditions(file.Conditions, old); refused != nil {
 		return refused
 	}
 	if refused := c.checkSource(file); refused != nil {
@@ -163,7 +173,7 @@ func (c *State) CheckReplace(
 	if refused := c.Planner.CheckDueMove(file, old); refused != nil {
 		return refused
 	}
-	if refused := c.checkRequestedTier(file); refused != nil {
+	if refused := c.CheckRequestedTier(file); refused != nil {
 		return refused
 	}
 	if file.Lock != nil && file.LinkStamp == nil {
@@ -223,16 +233,8 @@ func (c *State) ReplaceFile(
 		return res
 	}
 	if old != nil {
-		c.releaseFile(old)
+		c.ReleaseFile(old)
 	}
-	return c.SetFile(e, file, key, old, row)
-}
-
-// SetFile stores a checked row without releasing what old referred to.
-func (c *State) SetFile(
-	e core.Entry, file *messages.FileAttributes, key string, old, row *messages.FileRow,
-) *messages.CommandResult {
-	c.noteUpload(file, row)
 	c.SetRow(key, row)
 	c.Charge(file.Tenant, row, old)
 	res := FileResult(row, old)
@@ -240,15 +242,15 @@ func (c *State) SetFile(
 	return res
 }
 
-// releaseFile makes garbage of the manifest of a row that is removed or replaced.
-func (c *State) releaseFile(row *messages.FileRow) {
+// ReleaseFile makes garbage of the manifest of a row that is removed or replaced.
+func (c *State) ReleaseFile(row *messages.FileRow) {
 	if row.Manifest != 0 {
 		c.DiscardManifest(row.Manifest)
 	}
 }
 
-// checkConditions checks the conditions of a command against the present file.
-func checkConditions(cond *messages.Conditions, old *messages.FileRow) *messages.CommandResult {
+// CheckConditions checks the conditions of a command against the present file.
+func CheckConditions(cond *messages.Conditions, old *messages.FileRow) *messages.CommandResult {
 	if cond == nil {
 		return nil
 	}

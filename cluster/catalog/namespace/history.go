@@ -150,7 +150,7 @@ func (c *State) RemoveVersion(tenant, path string, row *messages.FileRow) {
 // DropRow permanently removes a version, and frees its content and quota. For a row that may have a lock, use purge.
 func (c *State) DropRow(tenant, path string, row *messages.FileRow) {
 	c.RemoveVersion(tenant, path, row)
-	c.releaseFile(row)
+	c.ReleaseFile(row)
 	c.Charge(tenant, nil, row)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
-	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -38,11 +37,12 @@ func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
 		delete(c.Lifecycle, tenant)
 	}
 	for _, paths := range []string{
-		prefix, OldBegin + prefix, model.UploadsDir, release.Below(prefix),
+		prefix, OldBegin + prefix, release.Below(prefix),
 	} {
 		c.Reschedule(FileKey(tenant, paths))
 	}
 	c.Reschedule(table.Stagings.Prefix + StagingName(tenant, prefix))
+	c.Reschedule(table.PrefixMultipart + tenant + "\x00")
 	return true
 }
 

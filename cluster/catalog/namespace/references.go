@@ -23,9 +23,10 @@ const (
 	fieldExtentBytes     = 4
 )
 
-// HoldsExtents reports whether a key is that of a file row or a manifest row.
+// HoldsExtents reports whether a key is that of a file, a part or a manifest row.
 func HoldsExtents(key string) bool {
-	return strings.HasPrefix(key, table.PrefixFile) || strings.HasPrefix(key, table.PrefixManifest)
+	return strings.HasPrefix(key, table.PrefixFile) || strings.HasPrefix(key, table.PrefixManifest) ||
+		strings.HasPrefix(key, table.PrefixPart)
 }
 
 // recordsIn appends the records to which an encoded file or manifest row refers. It runs for every write, so it decodes
@@ -114,7 +115,10 @@ func (c *State) LiveRecords(volumes []uint64, after string, rows int) (found []*
 func (c *State) describe(r storage.Record, owner string) *messages.NamedExtent {
 	named := &messages.NamedExtent{}
 	row, extents := c.ownerAt(owner)
-	if file, isFile := row.(*messages.FileRow); isFile {
+	if name, isPart := strings.CutPrefix(owner, table.PrefixPart); isPart {
+		tenant, ref := ParseMultipart(name)
+		named.Tenant, named.Path = tenant, ref.Label()
+	} else if file, isFile := row.(*messages.FileRow); isFile {
 		named.Tenant, named.Path = SplitFileKey(owner[len(table.PrefixFile):])
 		named.Version = file.VersionID()
 	}

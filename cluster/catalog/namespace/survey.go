@@ -27,7 +27,7 @@ type Survey struct {
 }
 
 // chargedTables are the tables whose rows count for quotas, in key order.
-var chargedTables = []string{table.PrefixBucket, table.PrefixCharge, table.PrefixFile}
+var chargedTables = []string{table.PrefixBucket, table.PrefixCharge, table.PrefixMultipart, table.PrefixFile}
 
 // BeginSurvey starts a survey.
 func (c *State) BeginSurvey() {
@@ -158,6 +158,8 @@ func ChargeOfRow(row proto.Message) quota.Usage {
 	switch row := row.(type) {
 	case *messages.FileRow:
 		return quota.Charged(row)
+	case *messages.MultipartRow:
+		return quota.ChargeMultipart(row)
 	case *messages.BucketRow:
 		return quota.ChargeBucket(row)
 	}

@@ -81,9 +81,9 @@ func ValidMeta(meta map[string]string) bool {
 	return valid && total <= model.MaxMetaBytes
 }
 
-// checkRequestedTier refuses a file whose tier was requested by name and is not licensed. Files that get their tier
+// CheckRequestedTier refuses a file whose tier was requested by name and is not licensed. Files that get their tier
 // from their path are stored in any case, with as many copies as there are.
-func (c *State) checkRequestedTier(file *messages.FileAttributes) *messages.CommandResult {
+func (c *State) CheckRequestedTier(file *messages.FileAttributes) *messages.CommandResult {
 	if file.TierAsked == 0 || file.Tenant == model.SystemTenant { // the archive of the catalog needs no licence
 		return nil
 	}

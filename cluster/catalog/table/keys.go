@@ -13,6 +13,9 @@ const (
 
 	PrefixFile        = "f/"
 	PrefixBucket      = "B/"
+	PrefixMultipart   = "U/"
+	PrefixPart        = "P/"
+	PrefixEndedParts  = "E/"
 	PrefixJob         = "b/"
 	PrefixExpired     = "h/"
 	PrefixGarbage     = "g/"

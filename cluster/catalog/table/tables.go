@@ -14,6 +14,8 @@ var (
 	Files           = declare[messages.FileRow](PrefixFile, large)
 	Stagings        = declare[messages.StagingRow]("S/", large)
 	Buckets         = declare[messages.BucketRow](PrefixBucket, large)
+	Multiparts      = declare[messages.MultipartRow](PrefixMultipart, large)
+	Parts           = declare[messages.FileRow](PrefixPart, large)
 	Manifests       = declare[messages.ManifestRow](PrefixManifest, large)
 	Charges         = declare[messages.SharedChargeRow](PrefixCharge, largeCached)
 	IdempotencyKeys = declare[messages.IdempotencyRow](PrefixIdempotency, small)
@@ -37,7 +39,7 @@ var (
 	// Secondary indexes, counters and queues, whose values are not of one message type.
 	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
-	_ = declareUntyped(small, PrefixGarbage, PrefixScan)
+	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
 )
 
 // class says where the rows of a table are kept.

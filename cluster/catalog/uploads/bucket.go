@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -46,12 +47,22 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 		table.Buckets.Put(c, name, row)
 	case old == nil:
 		return refusal.New(model.ReasonNoBucket)
+	case !c.endUploadsOf(m.Tenant, m.Name):
+		return &messages.CommandResult{Version: e.Index, Id: 1}
 	default:
 		table.Buckets.Delete(c, name)
 		c.NoteRemoval(e, m.Tenant)
 	}
 	c.AddUsage(m.Tenant, more)
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// endUploadsOf ends uploads of a bucket within the budget, and reports whether none is left.
+func (c *State) endUploadsOf(tenant, bucket string) bool {
+	all := table.PrefixMultipart + namespace.MultipartName(tenant, &messages.MultipartRef{Bucket: bucket})
+	return c.drain(all, func(name string) {
+		c.EndMultipart(tenant, &messages.MultipartRef{Bucket: bucket, Name: name})
+	})
 }
 
 // BucketPage answers a List of BUCKETS.

@@ -1,155 +1,179 @@
 package uploads
 
 import (
-	"strings"
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
 
-// composePart is a file whose content becomes a part of the composed file.
-type composePart struct {
-	key string
-	row *messages.FileRow
-}
+// stepExtents bounds the extents that one step of an assembly copies. Each costs about four rows of the work budget.
+const stepExtents = 2048
 
-// ComposeFile creates a file from the content of others and removes these. Their extents now belong to the new file.
-func (c *State) ComposeFile(e core.Entry, compose *messages.ComposeFile) *messages.CommandResult {
-	file := compose.GetFile()
+// ComposeFile creates a file or a larger part from parts. It does the last step of their assembly; if more steps are
+// needed, it is rejected.
+func (c *State) ComposeFile(e core.Entry, m *messages.ComposeFile) *messages.CommandResult {
+	file := m.GetFile()
 	if refused := c.CheckAttributes(e, file); refused != nil {
 		return refused
 	}
 	if known := c.Repeated(e, file); known != nil {
 		return known
 	}
-	parts, refused := c.composeParts(file, compose)
+	if m.Upload == nil && file.Part == nil {
+		return c.changeAttributes(e, file, m.OwnVersion)
+	}
+	u, refused := c.findMultipart(file.Tenant, m.Upload)
 	if refused != nil {
 		return refused
 	}
-	key := namespace.FileKey(file.Tenant, file.Path)
-	old, itself, freed := c.FileAt(key), false, quota.Charged(c.endedUpload(file))
-	for _, p := range parts {
-		if p.key == key {
-			itself = true
-		} else {
-			freed = freed.Plus(quota.Charged(p.row))
-		}
+	if file.Part != nil {
+		return c.joinParts(e, u, m)
 	}
-	if refused := c.CheckReplace(file, old, freed); refused != nil {
+	key := namespace.FileKey(file.Tenant, file.Path)
+	old := c.FileAt(key)
+	s, refused := c.lastStep(e, u, m)
+	if refused = cmp.Or(refused, c.CheckReplace(file, old, u.charged)); refused != nil {
+		return refused
+	}
+	res := c.ReplaceFile(e, file, key, old, c.takeAssembly(u, s, c.NewRow(e, file)))
+	c.endMultipart(u)
+	return res
+}
+
+// joinParts replaces parts by one.
+func (c *State) joinParts(e core.Entry, u *multipart, m *messages.ComposeFile) *messages.CommandResult {
+	if len(m.Parts) > model.MaxRemovedParts || !validName(m.File.Part.Part) {
+		return refusal.BadField("parts")
+	}
+	s, refused := c.lastStep(e, u, m)
+	more := c.ChargeFor(m.File)
+	for _, p := range m.Parts {
+		more = more.Minus(quota.Charged(table.Parts.Get(c, u.partName(p.GetName()))))
+	}
+	if refused = cmp.Or(refused, c.CheckQuota(u.tenant, more)); refused != nil {
+		return refused
+	}
+	row := c.takeAssembly(u, s, c.NewRow(e, m.File))
+	c.removeParts(u, m.Parts)
+	return c.storePart(u, m.File.Part.Part, row)
+}
+
+// changeAttributes stores a new version of a file that shares the records of the current one.
+func (c *State) changeAttributes(e core.Entry, file *messages.FileAttributes, version uint64) *messages.CommandResult {
+	key := namespace.FileKey(file.Tenant, file.Path)
+	old := c.FileAt(key)
+	switch {
+	case old == nil || old.Version != version:
+		return refusal.New("source_changed", "current_version", refusal.Decimal(old.GetVersion()))
+	case old.Tier != file.Tier || old.SizeBytes != file.SizeBytes:
+		return refusal.BadField("file")
+	}
+	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
 		return refused
 	}
 	row := c.NewRow(e, file)
-	c.takeParts(e.Index, row, parts)
-	for _, p := range parts {
-		if p.key != key {
-			c.Remove(p.key)
-			c.Charge(file.Tenant, nil, p.row)
-		}
-	}
-	c.NoteRemoval(e, file.Tenant)
-	c.endUpload(file)
-	switch {
-	case !itself:
-	case c.RuleFor(file.Tenant, file.Path) == nil:
-		return c.SetFile(e, file, key, old, row)
-	default: // the version with the old attributes needs the content, too
-		c.Share(row)
-	}
+	row.Extents, row.Manifest, row.ManifestExtents = old.Extents, old.Manifest, old.ManifestExtents
+	c.Share(row)
 	return c.ReplaceFile(e, file, key, old, row)
 }
 
-// endUpload removes the record of the multipart upload that a file completes. A second complete, an abort and a late
-// part all find it gone.
-func (c *State) endUpload(file *messages.FileAttributes) {
-	if row := c.endedUpload(file); row != nil {
-		c.DropRow(file.Tenant, file.Conditions.Source, row)
-	}
+// step is the state of an assembly after some more extents.
+type step struct {
+	*messages.Assembly
+	added []*messages.Extent
 }
 
-// endedUpload returns the record that endUpload removes, or nil.
-func (c *State) endedUpload(file *messages.FileAttributes) *messages.FileRow {
-	record := file.Conditions.GetSource()
-	if !strings.HasPrefix(record, model.UploadsDir) || record == file.Path {
-		return nil
+// nextStep checks and reads the next extents of the chosen parts. It changes nothing. It continues the upload's
+// assembly if that is of the same parts, and no content was lost since it began.
+func (c *State) nextStep(
+	e core.Entry, u *multipart, tier uint32, parts []*messages.ComposePart,
+) (s step, refused *messages.CommandResult) {
+	if len(parts) == 0 || len(parts) > model.MaxComposeParts {
+		return s, refusal.TooLarge("parts", model.MaxComposeParts)
 	}
-	return c.FileAt(namespace.FileKey(file.Tenant, record))
-}
-
-// composeParts returns the files that a command names, or refuses it if they cannot form the described file.
-func (c *State) composeParts(
-	file *messages.FileAttributes, compose *messages.ComposeFile,
-) ([]composePart, *messages.CommandResult) {
-	if len(compose.Parts) == 0 || len(compose.Parts) > model.MaxComposeParts {
-		return nil, refusal.TooLarge("parts", model.MaxComposeParts)
-	}
-	parts, seen := make([]composePart, 0, len(compose.Parts)), make(map[string]bool, len(compose.Parts))
-	size, extents := uint64(0), uint64(0)
-	for _, named := range compose.Parts {
-		path := compose.Directory + "/" + named.GetName()
-		if refused := c.CheckName(file.Tenant, path); refused != nil {
-			return nil, refused
+	digest := sha256.New()
+	for i, p := range parts {
+		if i > 0 && p.GetName() <= parts[i-1].GetName() {
+			return s, refusal.BadField("parts")
 		}
-		p := composePart{key: namespace.FileKey(file.Tenant, path)}
-		p.row = c.FileAt(p.key)
+		digest.Write(fmt.Appendln(nil, tier, p.GetVersion(), len(p.GetName()), p.GetName()))
+	}
+	s.Assembly = &messages.Assembly{Digest: digest.Sum(nil), Manifest: e.Index}
+	if a := u.Assembly; bytes.Equal(a.GetDigest(), s.Digest) && c.LostAt < a.Manifest {
+		s.Assembly = proto.CloneOf(a)
+	}
+	for int(s.NextPart) < len(parts) && len(s.added) < stepExtents && !c.Exhausted() {
+		p := parts[s.NextPart]
+		row := table.Parts.Get(c, u.partName(p.GetName()))
+		if row == nil || row.Version != p.Version {
+			return s, refusal.New("source_changed", "current_version", refusal.Decimal(row.GetVersion()))
+		}
+		extents := row.Extents
+		if row.Manifest != 0 {
+			extents = c.Chunk(row.Manifest, s.NextChunk)
+		}
+		s.added, s.Extents, s.NextChunk = append(s.added, extents...), s.Extents+uint64(len(extents)), s.NextChunk+1
+		for _, x := range extents {
+			s.SizeBytes += x.BodyBytes
+		}
 		switch {
-		case p.row.GetVersion() != named.GetVersion() || p.row == nil || seen[path]:
-			return nil, refusal.New("source_changed", "current_version", refusal.Decimal(p.row.GetVersion()))
-		case c.RuleFor(file.Tenant, path) != nil && (path != file.Path || len(compose.Parts) > 1):
-			return nil, refusal.BadField("directory") // its parts would vanish from their history
-		case p.row.SizeBytes > 0 && p.row.Tier != file.Tier:
-			return nil, refusal.BadField("tier")
-		case c.LostSince(p.row.Version, p.row.Extents, p.row.Manifest) != 0:
-			return nil, refusal.New("upload_lost", "volume", "of "+path)
+		case len(extents) > 0 && row.Tier != tier:
+			return s, refusal.BadField("tier")
+		case c.LostSince(0, extents, 0) != 0:
+			return s, refusal.New("upload_lost", "volume", "of part "+p.Name, "part", p.Name)
+		case s.Extents > core.MaxUploadExtents:
+			return s, refusal.TooLarge("extents", core.MaxUploadExtents)
+		case uint64(s.NextChunk)*core.ManifestChunkExtents >= row.ManifestExtents:
+			s.NextPart, s.NextChunk = s.NextPart+1, 0
 		}
-		seen[path] = true
-		size += p.row.SizeBytes
-		extents += uint64(len(p.row.Extents)) + p.row.ManifestExtents
-		parts = append(parts, p)
 	}
-	switch {
-	case size != file.SizeBytes:
-		return nil, refusal.New("size_mismatch", "size_bytes", refusal.Decimal(file.SizeBytes), "held_bytes",
-			refusal.Decimal(size))
-	case extents > core.MaxUploadExtents:
-		return nil, refusal.TooLarge("extents", core.MaxUploadExtents)
-	}
-	return parts, nil
+	return s, nil
 }
 
-// takeParts gives the extents of the parts to a file row: few inline, many in a manifest.
-func (c *State) takeParts(id uint64, row *messages.FileRow, parts []composePart) {
-	if len(parts) == 1 { // the manifest can stay as it is
-		row.Extents, row.Manifest, row.ManifestExtents =
-			parts[0].row.Extents, parts[0].row.Manifest, parts[0].row.ManifestExtents
-		return
+// lastStep is nextStep for a step that must result in the described file.
+func (c *State) lastStep(e core.Entry, u *multipart, m *messages.ComposeFile) (step, *messages.CommandResult) {
+	s, refused := c.nextStep(e, u, m.File.Tier, m.Parts)
+	switch {
+	case refused != nil:
+	case int(s.NextPart) < len(m.Parts):
+		refused = refusal.New(model.ReasonNotAssembled)
+	case s.SizeBytes != m.File.SizeBytes:
+		refused = refusal.New("size_mismatch", "size_bytes", refusal.Decimal(m.File.SizeBytes), "held_bytes",
+			refusal.Decimal(s.SizeBytes))
 	}
-	few := true
-	for _, p := range parts {
-		few = few && p.row.Manifest == 0
-		row.Extents = append(row.Extents, p.row.Extents...)
+	return s, refused
+}
+
+func (c *State) applyStep(u *multipart, s step) {
+	if u.Assembly.GetManifest() != s.Manifest {
+		c.dropAssembly(u)
 	}
-	if few && len(row.Extents) <= core.MaxInlineExtents {
-		return
+	c.WriteManifest(s.Manifest, s.Extents-uint64(len(s.added)), s.added)
+	u.Assembly = s.Assembly
+}
+
+// takeAssembly applies the last step, and gives the extents to row.
+func (c *State) takeAssembly(u *multipart, s step, row *messages.FileRow) *messages.FileRow {
+	c.applyStep(u, s)
+	u.Assembly = nil
+	c.takeManifest(s.Manifest, s.Extents, row)
+	return row
+}
+
+func (c *State) dropAssembly(u *multipart) {
+	if u.Assembly.GetExtents() > 0 {
+		c.DiscardManifest(u.Assembly.Manifest)
 	}
-	row.Extents, row.Manifest = nil, id
-	for _, p := range parts {
-		c.WriteManifest(id, row.ManifestExtents, p.row.Extents)
-		row.ManifestExtents += uint64(len(p.row.Extents))
-		shared := c.DropSharer(p.row.Manifest)
-		for n := uint32(0); p.row.Manifest != 0; n++ {
-			extents := c.Chunk(p.row.Manifest, n)
-			if extents == nil {
-				break
-			}
-			c.WriteManifest(id, row.ManifestExtents, extents)
-			row.ManifestExtents += uint64(len(extents))
-			if !shared {
-				c.Remove(namespace.ManifestKey(p.row.Manifest, n))
-			}
-		}
-	}
+	u.Assembly = nil
 }

@@ -117,28 +117,27 @@ func (c *State) CommitUpload(e core.Entry, commit *messages.CommitUpload) *messa
 	if u.Tier != 0 && u.Tier != file.Tier {
 		return refusal.BadField("tier")
 	}
-	key := namespace.FileKey(file.Tenant, file.Path)
-	old := c.FileAt(key)
-	if refused := c.CheckReplace(file, old, quota.Usage{}); refused != nil {
+	store, refused := c.admitWrite(e, file)
+	if refused != nil {
 		return refused
 	}
 	if volume := c.LostSince(u.Id, nil, u.Id); volume != 0 {
 		return refusal.New("upload_lost", "volume", refusal.Decimal(volume))
 	}
 	row := c.NewRow(e, file)
-	c.takeStaged(u, row)
+	c.takeManifest(u.Id, u.Row.Extents, row)
 	c.closeUpload(u)
-	return c.ReplaceFile(e, file, key, old, row)
+	return store(row)
 }
 
-// takeStaged gives the extents of an upload to a file row: few inline, many in the upload's manifest.
-func (c *State) takeStaged(u *Upload, row *messages.FileRow) {
-	if u.Row.Extents > core.MaxInlineExtents {
-		row.Manifest, row.ManifestExtents = u.Id, u.Row.Extents
+// takeManifest gives a manifest to a row, or its extents if they fit inline.
+func (c *State) takeManifest(id, extents uint64, row *messages.FileRow) {
+	if extents > core.MaxInlineExtents {
+		row.Manifest, row.ManifestExtents = id, extents
 		return
 	}
-	row.Extents = c.Chunk(u.Id, 0)
-	c.Remove(namespace.ManifestKey(u.Id, 0))
+	row.Extents = c.Chunk(id, 0)
+	c.Remove(namespace.ManifestKey(id, 0))
 }
 
 // AbortUpload drops an upload of the command's session.

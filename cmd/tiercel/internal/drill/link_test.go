@@ -16,7 +16,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	goclient "tiercel/clients/go"
-	"tiercel/cluster/model"
 	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
 )
@@ -124,15 +123,18 @@ func (d *twoSites) writeWhileNodesCrash() {
 	assert.True(d.t, found, "the master does not supervise the link: %s%s", tree, errs)
 }
 
-// parts waits until west has at least n parts of the large file, with the one at offset 0 among them.
-func (d *twoSites) parts(n int) []api.File {
-	var list api.Listing
+// usageAbove waits until the tenant uses more bytes at west, where parts count, and returns its usage. The usage must
+// not fall below floor meanwhile.
+func (d *twoSites) usageAbove(bytes, floor int64) int64 {
+	var list api.QuotaList
 	require.True(d.t, procs.Until(procs.Timeout, func() bool {
-		err := d.west.Do(d.west.Nodes[0], "GET", "/files?prefix="+model.PartsDir,
-			http.Header{"X-Tenant-ID": {"acme"}}, "", &list)
-		return err == nil && len(list.Files) >= n && strings.HasSuffix(list.Files[0].Path, "-000000000000")
-	}), "west does not get %d parts", n)
-	return list.Files
+		if d.west.Do(d.west.Nodes[0], "GET", "/quotas?tenant=acme", nil, "", &list) != nil {
+			return false
+		}
+		require.GreaterOrEqual(d.t, list.Quotas[0].UsedBytes, floor, "the large file has started again at zero")
+		return list.Quotas[0].UsedBytes > bytes
+	}), "west gets no more parts")
+	return list.Quotas[0].UsedBytes
 }
 
 func (d *twoSites) cutDuringALargeFile() {
@@ -142,8 +144,9 @@ func (d *twoSites) cutDuringALargeFile() {
 	west.await("target", "paused")
 	east.link("set", "--limit", fmt.Sprint(d.largeBytes/128))
 	d.store(east, "/models/large", d.largeBytes)
+	without, some := d.usageAbove(0, 0), d.largeBytes/64
 	east.link("resume")
-	d.parts(2)
+	d.usageAbove(without+some, 0)
 
 	d.line.Cut()
 	cut := time.Now()
@@ -155,9 +158,9 @@ func (d *twoSites) cutDuringALargeFile() {
 	east.formed()
 	west.formed()
 	procs.Until(d.cutFor-time.Since(cut), func() bool { return false })
-	before := d.parts(2)
+	before := d.usageAbove(without+some, 0)
 	d.line.Heal()
-	assert.Equal(t, before[0], d.parts(len(before) + 1)[0], "the large file has started again at zero")
+	d.usageAbove(before+some, before-some/2)
 
 	east.link("set", "--limit", "0")
 	for round := 1; round < d.crashes; round++ {

@@ -1,0 +1,125 @@
+package catalog_test
+
+import (
+	"strings"
+
+	"tiercel/cluster/lifecycle"
+	"tiercel/cluster/link"
+	"tiercel/messages"
+)
+
+func uploadName(ref *messages.MultipartRef) string { return ref.GetBucket() + "\x00" + ref.GetName() }
+
+func (t tree) multipart(ref *messages.MultipartRef) *messages.MultipartRow {
+	return rowBefore[*messages.MultipartRow](t.frame, t.key("U/", uploadName(ref)))
+}
+
+func (t tree) partKey(ref *messages.MultipartRef, part string) string {
+	return t.key("P/", uploadName(ref)+"\x00"+hex16(t.multipart(ref).GetFile().GetVersion())+"\x00"+part)
+}
+
+// endUploads may remove an upload, or with the name of a bucket all of its uploads.
+func (t tree) endUploads(name string) {
+	below := strings.TrimSuffix(name, "\x00") + "\x00"
+	t.may(t.key("U/", name), "-")
+	t.mayBelow(t.key("U/", below), "-")
+	t.mayBelow(t.key("P/", below), "-")
+	t.mayBelow(t.key("E/", below), "+")
+}
+
+func (t tree) removeParts(ref *messages.MultipartRef, parts []*messages.ComposePart) {
+	t.may(t.key("U/", uploadName(ref)), "parts size_bytes charged_bytes assembly")
+	for _, p := range parts {
+		t.may(t.partKey(ref, p.Name), "-")
+	}
+}
+
+func (t tree) writePart(ref *messages.MultipartRef) {
+	t.may(t.key("U/", uploadName(ref)), "parts size_bytes charged_bytes assembly file.ages_from_ms")
+	t.may(t.partKey(ref, ref.Part), "*")
+	t.mayBelow("m/"+hex16(t.index), "+")
+	t.renewStaging(t.multipart(ref).GetPath())
+}
+
+func (t tree) assemble(ref *messages.MultipartRef) {
+	t.may(t.key("U/", uploadName(ref)), "assembly")
+	t.mayBelow("m/"+hex16(t.index), "+")
+	t.mayBelow("m/"+hex16(t.multipart(ref).GetAssembly().GetManifest()), "+ extents.+")
+}
+
+func (t tree) changeMultipart(m *messages.ChangeMultipart) {
+	switch m.Action {
+	case messages.ChangeMultipart_BEGIN:
+		t.may(t.key("U/", uploadName(m.Upload)), "+")
+		t.renewStaging(m.File.Path)
+	case messages.ChangeMultipart_ABORT:
+		t.endUploads(uploadName(m.Upload))
+	case messages.ChangeMultipart_REMOVE_PARTS:
+		t.removeParts(m.Upload, m.Parts)
+	case messages.ChangeMultipart_ASSEMBLE:
+		t.assemble(m.Upload)
+	}
+}
+
+// compose may end the upload. The file has the extents of the parts, in order.
+func (f *frame) compose(m *messages.ComposeFile) {
+	t, content := f.tree(m.File.Tenant), &messages.FileRow{}
+	if m.Upload == nil {
+		f.write(m.File, t.current(m.File.Path))
+		return
+	}
+	for _, part := range m.Parts {
+		if row := rowBefore[*messages.FileRow](f, t.partKey(m.Upload, part.Name)); row != nil {
+			content.Extents = append(content.Extents, withContent(row, f.valueBefore).Extents...)
+		}
+	}
+	if !f.write(m.File, content) {
+		return
+	}
+	t.assemble(m.Upload)
+	if m.File.Part != nil {
+		t.removeParts(m.Upload, m.Parts)
+	} else {
+		t.endUploads(uploadName(m.Upload))
+	}
+}
+
+// expireUploads may end the uploads that are due.
+func (f *frame) expireUploads() {
+	for key, row := range rowsBefore[*messages.MultipartRow](f, "U/") {
+		tenant, name, _ := strings.Cut(key, "\x00")
+		var rules lifecycle.Rules
+		for _, key := range f.ix.keysBelow("o/" + tenant + "\x00") {
+			rules = append(rules, rowBefore[*messages.LifecycleRule](f, key))
+		}
+		if at := rules.AbortAt(row, f.cluster().Settings.GetUploadExpirySeconds()); at != 0 && at <= f.runningMs() {
+			f.tree(tenant).endUploads(name)
+		}
+	}
+}
+
+func (s *randomSite) multipart() {
+	file := s.attributes(s.path())
+	file.SizeBytes = 0
+	ref := &messages.MultipartRef{Bucket: oneOf(s, "", "", "m", "m2"),
+		Name: oneOf(s, "u", "u2", link.UploadID(file.Path))}
+	m := &messages.ComposeFile{File: file, Upload: ref}
+	change := func(action messages.ChangeMultipart_Action) {
+		s.send(&messages.ChangeMultipart{
+			Tenant: s.tenant, Upload: ref, Action: action, File: file, Key: "k", Parts: m.Parts,
+		})
+	}
+	change(messages.ChangeMultipart_BEGIN)
+	part := s.attributes("/label")
+	for _, name := range []string{"1", "12", "2"}[s.some(3):] {
+		part.Tier, part.Part = file.Tier, &messages.MultipartRef{Bucket: ref.Bucket, Name: ref.Name, Part: name}
+		m.Parts = append(m.Parts, &messages.ComposePart{Name: name, Version: s.write(part).Version})
+		file.SizeBytes += part.SizeBytes
+	}
+	for range s.some(3) {
+		change(oneOf(s, messages.ChangeMultipart_ASSEMBLE, 1+messages.ChangeMultipart_Action(s.some(4))))
+	}
+	if file.Part = oneOf(s, nil, nil, nil, part.Part); !s.oneIn(4) {
+		s.send(m)
+	}
+}

@@ -1,0 +1,94 @@
+package catalog_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// applyBounded applies a command without the rig's slow checks, and requires that it keeps to the work budget.
+func (r *rig) applyBounded(cmd *messages.Command) *messages.CommandResult {
+	r.index++
+	res, err := r.c.Apply(r.index, cmd)
+	require.NoError(r.t, err)
+	require.Less(r.t, r.c.Work().Rows, table.BudgetRows*5/4)
+	return res
+}
+
+func assemble(parts ...*messages.ComposePart) *messages.Command {
+	return changeUpload(
+		&messages.ChangeMultipart{Action: messages.ChangeMultipart_ASSEMBLE, File: file("/f", 0), Parts: parts})
+}
+
+func TestMultipart_ManyPartsAreComposedAndRemovedInBoundedSteps(t *testing.T) {
+	const count = 3000
+	r := newRig(t)
+	r.mustDo(beginUpload(partOf("u", ""), "/f"))
+	var parts []*messages.ComposePart
+	var want []*messages.Extent
+	for i := range count {
+		name := fmt.Sprintf("%05d", i)
+		put := r.putPart(partOf("u", name), 1, 1, 1)
+		parts = append(parts, &messages.ComposePart{Name: name, Version: r.applyBounded(put).Version})
+		want = append(want, put.GetPutFile().Extents...)
+	}
+	done := compose(file("/f", 3*count), parts...)
+	require.Equal(t, model.ReasonNotAssembled, r.applyBounded(done).Details[model.DetailReason])
+	for r.applyBounded(assemble(parts...)).Id != 0 {
+		assert.Empty(t, r.versions())
+	}
+	require.Empty(t, r.applyBounded(done).Code)
+	assert.True(t, slices.EqualFunc(want, r.c.Extents(r.c.Version("default", "/f", 0)), table.SameRow))
+	bytes, files := r.used()
+	assert.Equal(t, []int64{3 * count, 1}, []int64{bytes, files})
+
+	require.NotZero(t, r.ix.count("P/"))
+	r.mustDo(beginUpload(partOf("u", ""), "/f"))
+	assert.Nil(t, r.c.Part("default", partOf("u", parts[count-1].Name)), "a part of the earlier upload")
+	for r.c.ExpireAfter() == time.Millisecond {
+		r.applyBounded(expire())
+	}
+	assert.Zero(t, r.ix.count("P/")+r.ix.count("E/"))
+	assert.Empty(t, r.c.Verify())
+}
+
+func TestMultipart_AnAssemblyIsUsedOnlyForItsParts(t *testing.T) {
+	r := newRig(t)
+	a, b := r.part("a", 70), r.part("b", 70)
+	r.mustDo(assemble(a))
+	newer := r.part("a", 70)
+	r.refuses(model.CodeConflict, compose(file("/f", 700), a))
+	r.mustDo(assemble(newer))
+	want := r.c.Extents(r.c.Part("default", partOf("u", "b")))
+	r.mustDo(compose(file("/f", 700), b))
+	assert.True(t, slices.EqualFunc(want, r.c.Extents(r.c.Version("default", "/f", 0)), table.SameRow))
+}
+
+func TestMultipart_UploadsEndWithTheirBucket(t *testing.T) {
+	r := newRig(t)
+	begin := func(bucket string, name int) *messages.Command {
+		cmd := beginUpload(&messages.MultipartRef{Bucket: bucket, Name: fmt.Sprint(name)}, "/"+bucket+"/k")
+		cmd.GetChangeMultipart().NeedsBucket = true
+		return cmd
+	}
+	for bucket, uploads := range map[string]int{"b": 5000, "b2": 1} {
+		r.applyBounded(changeBucket(bucket, &messages.BucketRow{}, nil))
+		for i := range uploads {
+			r.applyBounded(begin(bucket, i))
+		}
+	}
+	for r.applyBounded(changeBucket("b", nil, nil)).Id != 0 {
+		assert.Equal(t, 2, r.ix.count("B/"))
+	}
+	r.refuses(model.CodeNotFound, begin("b", 0))
+	assert.Equal(t, []string{"0=0"}, r.multiparts())
+	assert.Empty(t, r.c.Miscounted())
+}

@@ -1,0 +1,172 @@
+package uploads
+
+import (
+	"cmp"
+	"strings"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// multipart is a multipart upload with a copy of its row. The row is charged for the parts, so one command frees the
+// quota of any number of them.
+type multipart struct {
+	*messages.MultipartRow
+	tenant, name string
+	charged      quota.Usage // of the stored row
+}
+
+func (u *multipart) partName(part string) string {
+	return namespace.PartsOf(u.name, u.File.Version) + part
+}
+
+func (c *State) findMultipart(tenant string, ref *messages.MultipartRef) (*multipart, *messages.CommandResult) {
+	row := c.Multipart(tenant, ref)
+	if row == nil {
+		return nil, refusal.New(model.ReasonNoMultipart)
+	}
+	return &multipart{row, tenant, namespace.MultipartName(tenant, ref), quota.ChargeMultipart(row)}, nil
+}
+
+// saveMultipart stores the row and updates the tenant's usage. u must not be used again.
+func (c *State) saveMultipart(u *multipart) {
+	table.Multiparts.Put(c, u.name, u.MultipartRow)
+	c.RenewStaging(u.tenant, u.Path, u.File.AgesFromMs)
+	c.AddUsage(u.tenant, quota.ChargeMultipart(u.MultipartRow).Minus(u.charged))
+}
+
+// ChangeMultipart begins, changes or aborts a multipart upload.
+func (c *State) ChangeMultipart(e core.Entry, m *messages.ChangeMultipart) *messages.CommandResult {
+	if m.GetAction() == messages.ChangeMultipart_BEGIN {
+		return c.beginMultipart(e, m)
+	}
+	u, refused := c.findMultipart(m.GetTenant(), m.GetUpload())
+	if refused != nil {
+		return refused
+	}
+	res := &messages.CommandResult{Version: e.Index}
+	switch m.Action {
+	case messages.ChangeMultipart_ABORT:
+		c.endMultipart(u)
+	case messages.ChangeMultipart_REMOVE_PARTS:
+		if len(m.Parts) > model.MaxRemovedParts {
+			return refusal.TooLarge("parts", model.MaxRemovedParts)
+		}
+		c.removeParts(u, m.Parts)
+		c.saveMultipart(u)
+	case messages.ChangeMultipart_ASSEMBLE:
+		s, refused := c.nextStep(e, u, m.File.GetTier(), m.Parts)
+		if refused != nil {
+			return refused
+		}
+		c.applyStep(u, s)
+		c.saveMultipart(u)
+		res.Version = s.Manifest
+		if int(s.NextPart) < len(m.Parts) {
+			res.Id = 1
+		}
+	default:
+		return refusal.BadField("action")
+	}
+	return res
+}
+
+func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messages.CommandResult {
+	file, bucket := m.File, m.Upload.GetBucket()
+	switch {
+	case model.CheckTenant(m.Tenant) != nil:
+		return refusal.New("bad_tenant")
+	case !validName(m.Upload.GetName()) || bucket != "" && !validName(bucket):
+		return refusal.BadField("upload")
+	case !core.ValidTier(file.GetTier()) || file.SizeBytes != 0:
+		return refusal.BadField("file")
+	case file.Path != "" && model.CheckStoredPath(file.Path) != nil, !core.ValidText(m.Key, model.MaxStoredPathBytes):
+		return refusal.New("bad_path")
+	case m.NeedsBucket && table.Buckets.Get(c, owned(m.Tenant, bucket)) == nil:
+		return refusal.New(model.ReasonNoBucket)
+	}
+	if field, _ := namespace.BadAttribute(file, ""); field != "" {
+		return refusal.BadField(field)
+	}
+	if refused := c.CheckStagingOpen(m.Tenant, file.Path); refused != nil {
+		return refused
+	}
+	name := namespace.MultipartName(m.Tenant, m.Upload)
+	if old := table.Multiparts.Get(c, name); old != nil {
+		return refusal.New("precondition", "current_version", refusal.Decimal(old.File.Version))
+	}
+	if refused := cmp.Or(c.CheckRequestedTier(file), c.CheckQuota(m.Tenant, c.ChargeFor(file))); refused != nil {
+		return refused
+	}
+	row := &messages.MultipartRow{File: c.NewRow(e, file), Path: file.Path, Key: m.Key}
+	c.saveMultipart(&multipart{MultipartRow: row, tenant: m.Tenant, name: name})
+	return namespace.FileResult(row.File, nil)
+}
+
+// EndMultipart ends an upload if it exists.
+func (c *State) EndMultipart(tenant string, ref *messages.MultipartRef) {
+	if u, _ := c.findMultipart(tenant, ref); u != nil {
+		c.endMultipart(u)
+	}
+}
+
+// endMultipart removes an upload, and as many of its parts as the budget allows. SweepParts removes the others.
+func (c *State) endMultipart(u *multipart) {
+	c.dropAssembly(u)
+	table.Multiparts.Delete(c, u.name)
+	c.AddUsage(u.tenant, quota.Usage{}.Minus(u.charged))
+	if parts := u.partName(""); !c.dropParts(parts) {
+		c.Set(table.PrefixEndedParts+parts, "")
+	}
+}
+
+// SweepParts continues to remove the parts of uploads that have ended.
+func (c *State) SweepParts() {
+	c.drain(table.PrefixEndedParts, func(parts string) {
+		if c.dropParts(parts) {
+			c.Remove(table.PrefixEndedParts + parts)
+		}
+	})
+}
+
+func (c *State) dropParts(prefix string) (done bool) {
+	return c.drain(table.PrefixPart+prefix, func(part string) {
+		if row := table.Parts.Get(c, prefix+part); row != nil {
+			c.ReleaseFile(row)
+			table.Parts.Delete(c, prefix+part)
+		}
+	})
+}
+
+// drain calls remove with the rest of each key that has a prefix, until the budget is exhausted. It reports whether it
+// has reached the end.
+func (c *State) drain(prefix string, remove func(rest string)) (done bool) {
+	for from := prefix; ; {
+		key, _ := c.Seek(from)
+		rest, found := strings.CutPrefix(key, prefix)
+		if !found || from != prefix && c.Exhausted() {
+			return !found
+		}
+		remove(rest)
+		from = key + "\x00"
+	}
+}
+
+// UploadPage answers a List of UPLOADS.
+func (c *State) UploadPage(m *messages.List) *messages.ListReply {
+	reply, root := &messages.ListReply{}, owned(m.Tenant, "")
+	if m.Upload != nil {
+		root = namespace.MultipartName(m.Tenant, &messages.MultipartRef{Bucket: m.Upload.Bucket})
+	}
+	reply.Next = table.Multiparts.Page(c, root, m, func(name string, row *messages.MultipartRow) {
+		_, ref := namespace.ParseMultipart(root + name)
+		ref.Id = row.File.Version
+		reply.Uploads = append(reply.Uploads, &messages.ListedUpload{Ref: ref, Row: row})
+	})
+	return reply
+}

@@ -1,0 +1,107 @@
+package uploads
+
+import (
+	"cmp"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/quota"
+	"tiercel/messages"
+)
+
+// PutFileOrPart applies a PutFile.
+func (c *State) PutFileOrPart(e core.Entry, put *messages.PutFile) *messages.CommandResult {
+	if put.GetFile().GetPart() == nil {
+		return c.PutFile(e, put)
+	}
+	if refused := c.CheckAttributes(e, put.File); refused != nil {
+		return refused
+	}
+	if put.Shares != nil {
+		return refusal.BadField("shares")
+	}
+	store, refused := c.admitWrite(e, put.File)
+	if refused != nil {
+		return refused
+	}
+	row, refused := c.RowOfPut(e, put)
+	if refused != nil {
+		return refused
+	}
+	return store(row)
+}
+
+// admitWrite checks the conditions and the quota of a new file or part, and returns the function that stores its row.
+func (c *State) admitWrite(
+	e core.Entry, file *messages.FileAttributes,
+) (store func(*messages.FileRow) *messages.CommandResult, refused *messages.CommandResult) {
+	if file.Part == nil {
+		key := namespace.FileKey(file.Tenant, file.Path)
+		old := c.FileAt(key)
+		store = func(row *messages.FileRow) *messages.CommandResult { return c.ReplaceFile(e, file, key, old, row) }
+		return store, c.CheckReplace(file, old, quota.Usage{})
+	}
+	u, refused := c.findMultipart(file.Tenant, file.Part)
+	if refused != nil {
+		return nil, refused
+	}
+	if !validName(file.Part.Part) {
+		return nil, refusal.BadField("part")
+	}
+	old := table.Parts.Get(c, u.partName(file.Part.Part))
+	store = func(row *messages.FileRow) *messages.CommandResult { return c.storePart(u, file.Part.Part, row) }
+	return store, cmp.Or(namespace.CheckConditions(file.Conditions, old), c.CheckRequestedTier(file),
+		c.CheckStagingOpen(u.tenant, u.Path), c.CheckQuota(file.Tenant, c.ChargeFor(file).Minus(quota.Charged(old))))
+}
+
+// storePart stores a part in place of an earlier one of its name, and saves the upload.
+func (c *State) storePart(u *multipart, name string, row *messages.FileRow) *messages.CommandResult {
+	old := table.Parts.Get(c, u.partName(name))
+	if old != nil {
+		c.releasePart(u, old)
+	}
+	table.Parts.Put(c, u.partName(name), row)
+	CountPart(u.MultipartRow, row, 1)
+	u.File.AgesFromMs = c.Clock.RunningMs
+	c.saveMultipart(u)
+	return namespace.FileResult(row, old)
+}
+
+// removeParts removes the parts that still have the given versions.
+func (c *State) removeParts(u *multipart, parts []*messages.ComposePart) {
+	for _, p := range parts {
+		if row := table.Parts.Get(c, u.partName(p.GetName())); row != nil && row.Version == p.Version {
+			table.Parts.Delete(c, u.partName(p.Name))
+			c.releasePart(u, row)
+		}
+	}
+}
+
+// releasePart accounts for a part that is removed or replaced. The assembly may have its extents, and so starts again.
+func (c *State) releasePart(u *multipart, row *messages.FileRow) {
+	c.ReleaseFile(row)
+	CountPart(u.MultipartRow, row, -1)
+	c.dropAssembly(u)
+}
+
+// CountPart adds a part to the sums of its upload, or subtracts it.
+func CountPart(u *messages.MultipartRow, part *messages.FileRow, sign int64) {
+	u.Parts += sign
+	u.SizeBytes += sign * int64(part.SizeBytes)
+	u.ChargedBytes += sign * quota.Charged(part).Bytes
+}
+
+// PartPage answers a List of PARTS.
+func (c *State) PartPage(m *messages.List) *messages.ListReply {
+	u, refused := c.findMultipart(m.Tenant, m.Upload)
+	if refused != nil {
+		return &messages.ListReply{Error: messages.FromError(refused.Err("list parts"))}
+	}
+	reply := &messages.ListReply{}
+	reply.Next = table.Parts.Page(c, u.partName(""), m, func(name string, row *messages.FileRow) {
+		reply.Files = append(reply.Files, &messages.ListedFile{Path: name, Row: row})
+	})
+	return reply
+}

@@ -1,0 +1,41 @@
+package catalog
+
+import (
+	"strings"
+
+	"tiercel/cluster/catalog/expiry"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/catalog/uploads"
+	"tiercel/messages"
+)
+
+// multipartRow checks the sums, the deadline and the assembly of an upload.
+func (a *audit) multipartRow(key, name, value string) {
+	row, sum := &messages.MultipartRow{}, &messages.MultipartRow{}
+	a.chargedRow(key, value, row)
+	parts := namespace.PartsOf(name, row.File.GetVersion())
+	table.Parts.Scan(&a.c.state, parts, "", func(_ string, part *messages.FileRow) bool {
+		uploads.CountPart(sum, part, 1)
+		return true
+	})
+	if row.Parts != sum.Parts || row.SizeBytes != sum.SizeBytes || row.ChargedBytes != sum.ChargedBytes {
+		a.problem("upload %q does not have the sums of its parts, %v", key, sum)
+	}
+	a.planned(key, expiry.Deadlines(a.c.state.UploadPlan(name)))
+	if s := row.Assembly; s.GetExtents() > 0 {
+		a.owners(s.Manifest, s.Extents, s.SizeBytes, 1)
+	}
+}
+
+// partRow checks that a part either has its upload, or waits for its removal.
+func (a *audit) partRow(key, name, value string) {
+	tenant, ref := namespace.ParseMultipart(name)
+	ended := a.c.state.Exists(table.PrefixEndedParts + strings.TrimSuffix(name, ref.Part))
+	if ended == (a.c.state.Multipart(tenant, ref) != nil) {
+		a.problem("part %q must either have an upload or be queued for removal", key)
+	}
+	if row := new(messages.FileRow); a.decode(key, value, row) {
+		a.content(key, row)
+	}
+}
