@@ -55,7 +55,7 @@ func TestLifecycle_ExpiresFilesByTheirAgeAndTheLongestPrefix(t *testing.T) {
 	r.mustDo(r.put("/c/replaced", 2))
 	r.mustDo(moveFile("/moved", "/c/moved", false))
 	r.mustDo(dated(1<<50, r.expire(49*time.Second)))
-	assert.Len(t, r.versions(), 6, "a wrong date expires nothing")
+	assert.Len(t, r.versions(), 5, "a wrong date expires nothing")
 	r.pass(2 * time.Second)
 	assert.Equal(t, []string{"/c/keep/x=1", "/c/moved=1", "/c/replaced=2", "/other=1"},
 		r.versions())

@@ -17,7 +17,7 @@ import (
 )
 
 // recordedSchema is model.Format, and the digest of the commands and rows of its first cluster version.
-const recordedSchema = "13 cc9750e8f55e7ad0"
+const recordedSchema = "13 54433680552fea3f"
 
 // schema is a set of descriptions of fields and enum values.
 type schema map[string]bool

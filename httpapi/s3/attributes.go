@@ -8,6 +8,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/storageclass"
 	"tiercel/internal/multipart"
 	"tiercel/messages"
 )
@@ -47,7 +48,7 @@ func (r *request) attributes() (a *attributes, err error) {
 	if a.path, err = pathOf(r.bucket, r.key); err != nil {
 		return nil, err
 	}
-	if a.tier, err = requestedTier(r.field(fieldStorageClass)); err != nil {
+	if a.tier, err = storageclass.Tier(r.field(fieldStorageClass)); err != nil {
 		return nil, err
 	}
 	for _, f := range r.amz {
@@ -130,28 +131,4 @@ func etagOf(row *messages.FileRow) string {
 		return `"` + etag + `"`
 	}
 	return fmt.Sprintf(`"%024x%08x-1"`, row.VersionID(), row.Crc32C)
-}
-
-// storageClasses has the storage class of each tier that a client can ask for.
-var storageClasses = map[model.Tier]string{
-	model.TierUnset: "STANDARD", model.TierImportant: "STANDARD_IA", model.TierRebuildable: "REDUCED_REDUNDANCY",
-}
-
-// requestedTier returns the tier for a storage class; unset: the path decides.
-func requestedTier(class string) (model.Tier, error) {
-	if class == "" {
-		return model.TierUnset, nil
-	}
-	for tier, name := range storageClasses {
-		if name == class {
-			return tier, nil
-		}
-	}
-	return 0, s3err.New(http.StatusBadRequest, "InvalidStorageClass",
-		"the storage class %q does not exist here; there are STANDARD, STANDARD_IA and REDUCED_REDUNDANCY", class)
-}
-
-// classOf returns the storage class for the tier that a client has asked for.
-func classOf(asked uint32) string {
-	return cmp.Or(storageClasses[model.Tier(asked)], storageClasses[model.TierUnset])
 }

@@ -12,6 +12,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/storageclass"
 	"tiercel/messages"
 )
 
@@ -125,7 +126,7 @@ func (r *request) describe(row *messages.FileRow) {
 	r.setHeader("Accept-Ranges", "bytes")
 	r.setHeader("Content-Security-Policy", "sandbox")
 	r.setHeader("X-Content-Type-Options", "nosniff")
-	r.setHeader(fieldStorageClass, classOf(row.TierAsked))
+	r.setHeader(fieldStorageClass, storageclass.Of(row.TierAsked))
 	for _, p := range slices.Backward(r.query) { // the first of several counts
 		if name, overrides := strings.CutPrefix(p.Name, "response-"); overrides && p.Value != "" {
 			if i := slices.Index(model.HeaderNames[:], name); i >= 0 {
@@ -201,7 +202,7 @@ func (r *request) getAttributes() error {
 		}
 	}
 	if slices.Contains(wanted, "StorageClass") {
-		out.StorageClass = classOf(row.TierAsked)
+		out.StorageClass = storageclass.Of(row.TierAsked)
 	}
 	if slices.Contains(wanted, "ObjectSize") {
 		out.ObjectSize = &row.SizeBytes

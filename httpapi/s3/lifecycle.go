@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 
+	"tiercel/httpapi/s3/lifecyclexml"
 	"tiercel/httpapi/s3/s3err"
 	"tiercel/messages"
 )
@@ -14,26 +15,27 @@ import (
 const fieldMinimumSize, defaultMinimumSize = "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K"
 
 // hasTransition reports whether an enabled rule has a Transition.
-func hasTransition(config []bucketRule) bool {
-	return slices.ContainsFunc(config, func(r bucketRule) bool { return r.Status == "Enabled" && r.Transition != nil })
+func hasTransition(config []lifecyclexml.Rule) bool {
+	return slices.ContainsFunc(config,
+		func(r lifecyclexml.Rule) bool { return r.Status == "Enabled" && r.Transition != nil })
 }
 
 // reportMinimumSize sets the header if it is true of a configuration.
-func (r *request) reportMinimumSize(config []bucketRule) {
+func (r *request) reportMinimumSize(config []lifecyclexml.Rule) {
 	if !hasTransition(config) {
 		r.setHeader(fieldMinimumSize, defaultMinimumSize)
 	}
 }
 
 // checkMinimumSize rejects a header that would not be enforced.
-func (r *request) checkMinimumSize(config []bucketRule) error {
+func (r *request) checkMinimumSize(config []lifecyclexml.Rule) error {
 	switch size := r.field(fieldMinimumSize); {
 	case size == "":
 	case hasTransition(config):
 		return s3err.Unsupported("a Transition moves objects of every size here, so %s cannot be enforced; send the "+
 			"rules without that header, or without the Transition; nothing was changed", fieldMinimumSize)
 	case size != defaultMinimumSize:
-		return unsupportedRule(fieldMinimumSize + ": " + size)
+		return lifecyclexml.Unsupported(fieldMinimumSize + ": " + size)
 	}
 	return nil
 }
@@ -44,7 +46,7 @@ func (r *request) getLifecycle() error {
 	if err != nil {
 		return err
 	}
-	config := lifecycleConfiguration{Rules: toConfiguration(dir, rules)}
+	config := lifecyclexml.Configuration{Rules: lifecyclexml.FromRules(dir, rules)}
 	if len(config.Rules) == 0 {
 		return r.errNotConfigured("NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	}
@@ -57,9 +59,12 @@ func (r *request) changeLifecycle() (err error) {
 	if _, err := r.readRecord(r.bucket); err != nil { // a cached record may be that of a deleted bucket
 		return err
 	}
-	var config []bucketRule
+	var config []lifecyclexml.Rule
 	if r.method == http.MethodPut {
-		if config, err = parseLifecycle(r.document); err != nil {
+		if err := checkShape(r.document, maxElements); err != nil {
+			return err
+		}
+		if config, err = lifecyclexml.Parse(r.document); err != nil {
 			return err
 		}
 		if err := r.checkMinimumSize(config); err != nil {
@@ -68,7 +73,7 @@ func (r *request) changeLifecycle() (err error) {
 		r.reportMinimumSize(config)
 	}
 	err = r.replaceLifecycle(func(dir string, old lifecycleRules) (lifecycleRules, error) {
-		return toRules(dir, config, old)
+		return lifecyclexml.ToRules(dir, config, old)
 	})
 	if r.method == http.MethodDelete {
 		return r.noContent(err)

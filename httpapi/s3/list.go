@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/storageclass"
 	"tiercel/messages"
 )
 
@@ -131,7 +132,7 @@ func (r *request) entryOf(key string, file *messages.ListedFile, of messages.Lis
 		return e
 	}
 	stored := storedSum(row)
-	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, classOf(row.TierAsked)
+	e.ETag, e.Size, e.StorageClass = etagOf(row), &row.SizeBytes, storageclass.Of(row.TierAsked)
 	e.ChecksumAlgorithm, e.ChecksumType = stored.algorithm.Upper(), stored.kind()
 	return e
 }

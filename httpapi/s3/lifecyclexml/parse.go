@@ -1,4 +1,4 @@
-package s3
+package lifecyclexml
 
 import (
 	"bytes"
@@ -12,16 +12,18 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/httpapi/s3/s3err"
+	"tiercel/httpapi/s3/storageclass"
 )
 
 const daySeconds = 24 * 3600
 
-type lifecycleConfiguration struct {
-	Rules []bucketRule `xml:"Rule"`
+// Configuration is the XML document.
+type Configuration struct {
+	Rules []Rule `xml:"Rule"`
 }
 
-// bucketRule is a lifecycle rule of S3. The source of a LifecycleRule is a list of them in JSON.
-type bucketRule struct {
+// Rule is a lifecycle rule of S3. The source of a LifecycleRule is a list of them in JSON.
+type Rule struct {
 	Position   int    `xml:"-"` // in its configuration, from 1
 	ID         string `xml:",omitempty"`
 	Status     string
@@ -66,7 +68,8 @@ var lifecycleElements = map[string][]string{
 	"AbortIncompleteMultipartUpload": {"DaysAfterInitiation"},
 }
 
-func unsupportedRule(part string) error {
+// Unsupported returns the error for a part of a configuration that would not be enforced.
+func Unsupported(part string) error {
 	return s3err.Unsupported("%s is not supported; nothing was changed", part)
 }
 
@@ -79,12 +82,10 @@ func badRule(format string, args ...any) error {
 	return model.Errorf(model.CodeInvalidArgument, "read lifecycle configuration", format, args...)
 }
 
-// parseLifecycle returns the rules of a configuration. It rejects every element that it would not enforce.
-func parseLifecycle(text []byte) ([]bucketRule, error) {
-	var config lifecycleConfiguration
-	if err := checkShape(text, maxElements); err != nil {
-		return nil, err
-	}
+// Parse returns the rules of a configuration. It rejects every element that it would not enforce. The caller must
+// limit the size and depth of the document.
+func Parse(text []byte) ([]Rule, error) {
+	var config Configuration
 	if err := checkElements(xml.NewDecoder(bytes.NewReader(text)), ""); err != nil {
 		return nil, err
 	}
@@ -125,9 +126,9 @@ func checkElements(d *xml.Decoder, parent string) error {
 		case !known && parent == "":
 			return malformedRule("its root must be LifecycleConfiguration")
 		case !known:
-			return unsupportedRule(name + " in " + parent)
+			return Unsupported(name + " in " + parent)
 		case seen[name] && name != "Rule":
-			return unsupportedRule("more than one " + name + " in " + cmp.Or(parent, "a request"))
+			return Unsupported("more than one " + name + " in " + cmp.Or(parent, "a request"))
 		}
 		seen[name] = true
 		if err := checkElements(d, name); err != nil {
@@ -136,7 +137,7 @@ func checkElements(d *xml.Decoder, parent string) error {
 	}
 }
 
-func (r *bucketRule) check() (err error) {
+func (r *Rule) check() (err error) {
 	days := func(name string, n *int64, least int64) {
 		if most := int64(model.MaxKeepSeconds / daySeconds); n == nil || *n < least || *n > most {
 			err = cmp.Or(err, badRule("%s must be a number from %d to %d", name, least, most))
@@ -154,7 +155,7 @@ func (r *bucketRule) check() (err error) {
 		days("Days of Expiration", e.Days, 1)
 	}
 	if t := r.Transition; t != nil {
-		if tier, _ := requestedTier(t.StorageClass); tier == model.TierUnset { // also of an unknown class
+		if tier, _ := storageclass.Tier(t.StorageClass); tier == model.TierUnset { // also of an unknown class
 			return badRule("a Transition to %q is not supported; use STANDARD_IA or REDUCED_REDUNDANCY", t.StorageClass)
 		}
 		days("Days of Transition", t.Days, 0)
@@ -169,7 +170,7 @@ func (r *bucketRule) check() (err error) {
 }
 
 // prefixes returns the Prefix elements of a rule. A valid rule has at most one.
-func (r *bucketRule) prefixes() (all []string) {
+func (r *Rule) prefixes() (all []string) {
 	for f := (&ruleFilter{Prefix: r.Prefix, And: r.Filter}); f != nil; f = f.And {
 		if f.Prefix != nil {
 			all = append(all, *f.Prefix)
@@ -179,4 +180,4 @@ func (r *bucketRule) prefixes() (all []string) {
 }
 
 // keyPrefix returns the prefix of the keys that a valid rule covers.
-func (r *bucketRule) keyPrefix() string { return strings.Join(r.prefixes(), "") }
+func (r *Rule) keyPrefix() string { return strings.Join(r.prefixes(), "") }

@@ -1,4 +1,4 @@
-package s3
+package lifecyclexml
 
 import (
 	"cmp"
@@ -14,16 +14,17 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
+	"tiercel/httpapi/s3/storageclass"
 	"tiercel/messages"
 )
 
 // renderedID begins the ID of an S3 rule that stands for a rule set by other means.
 const renderedID = "tiercel-"
 
-// toRules returns the lifecycle rules of a bucket's directory after config has replaced its configuration. The result
+// ToRules returns the lifecycle rules of a bucket's directory after config has replaced its configuration. The result
 // keeps the actions of the old rules that S3 cannot show.
-func toRules(dir string, config []bucketRule, old []*messages.LifecycleRule) ([]*messages.LifecycleRule, error) {
-	sources, before := map[string][]bucketRule{}, map[string]*messages.LifecycleRule{}
+func ToRules(dir string, config []Rule, old []*messages.LifecycleRule) ([]*messages.LifecycleRule, error) {
+	sources, before := map[string][]Rule{}, map[string]*messages.LifecycleRule{}
 	for _, rule := range old {
 		sources[rule.Prefix], before[rule.Prefix] = nil, rule
 	}
@@ -58,7 +59,7 @@ func toRules(dir string, config []bucketRule, old []*messages.LifecycleRule) ([]
 }
 
 // mergeRules combines the enabled S3 rules of one prefix. If several set an age, the lowest applies.
-func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, error) {
+func mergeRules(prefix string, source []Rule) (*messages.LifecycleRule, error) {
 	rule, keep := &messages.LifecycleRule{Prefix: prefix}, uint64(0)
 	lower := func(age *uint64, days *int64) {
 		if days != nil {
@@ -77,9 +78,9 @@ func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, er
 		}
 		if t := r.Transition; t != nil {
 			if rule.MoveToTier != 0 {
-				return nil, unsupportedRule("more than one Transition for a prefix")
+				return nil, Unsupported("more than one Transition for a prefix")
 			}
-			tier, _ := requestedTier(t.StorageClass) // check has accepted it
+			tier, _ := storageclass.Tier(t.StorageClass) // check has accepted it
 			rule.MoveToTier = uint32(tier)
 			lower(&rule.MoveAfterSeconds, t.Days)
 		}
@@ -99,8 +100,8 @@ func mergeRules(prefix string, source []bucketRule) (*messages.LifecycleRule, er
 // keepInexpressible copies from the old rule what an S3 client could not have sent: eviction, the number of releases, a
 // move to tier 1, keeping versions for ever, and the exact value of an age that it has read rounded up and sent back
 // under the same ID.
-func keepInexpressible(rule, old *messages.LifecycleRule, source []bucketRule) {
-	sentBack := slices.ContainsFunc(source, func(r bucketRule) bool { return strings.HasPrefix(r.ID, renderedID) })
+func keepInexpressible(rule, old *messages.LifecycleRule, source []Rule) {
+	sentBack := slices.ContainsFunc(source, func(r Rule) bool { return strings.HasPrefix(r.ID, renderedID) })
 	exact := func(age *uint64, was uint64) {
 		if sentBack && *age == uint64(*wholeDays(was))*daySeconds {
 			*age = was
@@ -123,28 +124,28 @@ func keepInexpressible(rule, old *messages.LifecycleRule, source []bucketRule) {
 // wholeDays rounds an age up.
 func wholeDays(seconds uint64) *int64 { return new(int64((seconds + daySeconds - 1) / daySeconds)) }
 
-// toConfiguration returns the S3 rules for the lifecycle rules of a bucket's directory. They are those that a client
+// FromRules returns the S3 rules for the lifecycle rules of a bucket's directory. They are those that a client
 // has written, unless a rule was set or changed by other means.
-func toConfiguration(dir string, rules []*messages.LifecycleRule) (config []bucketRule) {
+func FromRules(dir string, rules []*messages.LifecycleRule) (config []Rule) {
 	for _, rule := range rules {
-		var source []bucketRule
+		var source []Rule
 		if json.Unmarshal(rule.Source, &source) != nil {
 			source = nil
 		}
 		if !describes(source, rule) {
-			source = slices.DeleteFunc(source, func(r bucketRule) bool { return r.Status == "Enabled" })
+			source = slices.DeleteFunc(source, func(r Rule) bool { return r.Status == "Enabled" })
 			source = append(source, renderRule(strings.TrimPrefix(rule.Prefix, dir), rule)...)
 		}
 		config = append(config, source...)
 	}
-	slices.SortStableFunc(config, func(a, b bucketRule) int {
+	slices.SortStableFunc(config, func(a, b Rule) int {
 		return cmp.Compare(cmp.Or(a.Position, math.MaxInt), cmp.Or(b.Position, math.MaxInt))
 	})
 	return config
 }
 
 // describes reports whether putting source would leave the actions of the rule as they are.
-func describes(source []bucketRule, rule *messages.LifecycleRule) bool {
+func describes(source []Rule, rule *messages.LifecycleRule) bool {
 	again, err := mergeRules(rule.Prefix, source)
 	if err != nil {
 		return false
@@ -155,15 +156,15 @@ func describes(source []bucketRule, rule *messages.LifecycleRule) bool {
 }
 
 // renderRule returns S3 rules for the actions of a rule that S3 can express.
-func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []bucketRule) {
+func renderRule(keyPrefix string, rule *messages.LifecycleRule) (config []Rule) {
 	id := fmt.Sprintf("%s%08x", renderedID, crc32.ChecksumIEEE(append([]byte(keyPrefix), rule.Source...)))
-	empty := bucketRule{ID: id, Status: "Enabled", Filter: &ruleFilter{Prefix: &keyPrefix}}
+	empty := Rule{ID: id, Status: "Enabled", Filter: &ruleFilter{Prefix: &keyPrefix}}
 	r := empty
 	if rule.ExpireAfterSeconds != 0 {
 		r.Expiration = &expiration{Days: wholeDays(rule.ExpireAfterSeconds)}
 	}
 	if tier := model.Tier(rule.MoveToTier); tier == model.TierImportant || tier == model.TierRebuildable {
-		class := classOf(rule.MoveToTier)
+		class := storageclass.Of(rule.MoveToTier)
 		r.Transition = &transition{wholeDays(rule.MoveAfterSeconds), class}
 	}
 	if keep := rule.GetKeepVersionsSeconds(); keep != 0 {

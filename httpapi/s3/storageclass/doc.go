@@ -1,0 +1,2 @@
+// Package storageclass maps S3's storage classes to tiers and back.
+package storageclass
