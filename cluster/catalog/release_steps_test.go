@@ -229,3 +229,15 @@ func TestLargeRelease_SealsItsStagingAreaUntilItFails(t *testing.T) {
 	assert.Equal(t, model.ReasonIfCurrent, r.inSteps(cmd).Details["reason"])
 	assert.Empty(t, r.inBudget(r.put(from+"late", 1)).Code)
 }
+
+func TestPublish_StopsCopyingWhenTheDisksHaveNoRoom(t *testing.T) {
+	r := largeRig(t)
+	r.fill("/s/", 0, 2*manyFiles, 1)
+	publish := publishFrom("/s/", llm, "a")
+	for _, files := r.used(); files == 2*manyFiles; _, files = r.used() {
+		require.NotEmpty(t, r.inBudget(publish).Unfinished)
+	}
+	publish.NoRoom = true
+	assert.EqualValues(t, model.CodeClusterFull, r.inBudget(publish).Code)
+	assert.True(t, r.inSteps(publishFrom("/s/", llm, "a")).Created, "the staged files have stayed")
+}

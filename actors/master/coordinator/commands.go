@@ -123,6 +123,7 @@ func (c *Coordinator) Propose(
 	c.proposals[c.next] = &proposal{since: ctx.Now(), then: then}
 	cmd.Origin, cmd.Proposal = string(ctx.Runtime().Node()), c.next
 	cmd.ProposedUnixMs, cmd.RunningMs = ctx.WallClock().UnixMilli(), c.expiry.runningMs(ctx.Now())
+	cmd.NoRoom = c.metadata.full && cmd.GetExpire() != nil // it continues the publishes of clients
 	ctx.Request(ctx.Runtime().Local(messages.LogPath), &messages.Propose{
 		Header: &messages.Header{}, Commands: []*messages.Command{cmd},
 	})

@@ -52,7 +52,8 @@ func (m *metadata) spend(cmd *messages.Command) bool {
 		return false
 	}
 	m.spentBytes += metadataCopies * int64(messages.SizeAtMost(cmd))
-	if cmd.GetChangeRelease().GetAction() == messages.ChangeRelease_PUBLISH { // it copies many rows
+	switch cmd.GetChangeRelease().GetAction() {
+	case messages.ChangeRelease_PUBLISH, messages.ChangeRelease_ACTIVATE: // they copy many rows
 		m.spentBytes += table.BudgetBytes
 	}
 	return true

@@ -123,6 +123,9 @@ func (c *State) runAtOnce(e core.Entry, a *activation) *messages.CommandResult {
 // step continues a stored activation. The tenant's dropped files go first, so failed activations cannot pile up rows.
 func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 	c.continueDrop(e, rowName(a.Request.Tenant, ""))
+	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
+		return c.save(e, a, refusal.New("no_room"))
+	}
 	return c.save(e, a, c.run(e, a, c.stepDone))
 }
 
