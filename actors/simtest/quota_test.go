@@ -273,7 +273,7 @@ func TestStory_QuotasAreListedLoweredTakenAwayAndForecast(t *testing.T) {
 }
 
 func TestStory_UnfinishedOverwritesAreBoundedByTheAllowance(t *testing.T) {
-	const size = 1 << 20
+	const size = 512 << 10
 	p := newProbe(t, 39)
 	p.limit(size)
 	first := p.openUpload("/models/f", size)
@@ -281,7 +281,7 @@ func TestStory_UnfinishedOverwritesAreBoundedByTheAllowance(t *testing.T) {
 	require.Nil(t, p.finishUpload("/models/f", first, size))
 
 	declared := p.openUpload("/models/f", size)
-	for range 15 {
+	for range 31 {
 		p.openUpload("/models/f", size)
 	}
 	assert.EqualValues(t, model.CodeQuotaExceeded, p.tryUpload("/models/f", size).Error.GetCode())

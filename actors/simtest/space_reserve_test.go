@@ -13,7 +13,8 @@ import (
 )
 
 // fillWithMetadata stores files of a size with 4 KiB of metadata until one is rejected, and returns their paths.
-func (w *spaceWorld) fillWithMetadata(size int) (paths []string) {
+// With copies, all files share the content of the first one.
+func (w *spaceWorld) fillWithMetadata(size int, copies bool) (paths []string) {
 	w.t.Helper()
 	for range w.disk.capacity >> 10 {
 		path, value := fmt.Sprint("/models/meta-", len(w.model.files)), make([]byte, 2<<10)
@@ -23,8 +24,16 @@ func (w *spaceWorld) fillWithMetadata(size int) (paths []string) {
 		r.send = func(n *siteNode) (*messages.CommandResult, error) {
 			return n.putBytes(model.PutRequest{Path: path, Meta: meta}, p.body)
 		}
+		if copies && len(paths) > 0 {
+			r = w.copy(paths[0], path)
+		}
 		if err := w.do(r); err != nil {
 			require.Equal(w.t, model.CodeClusterFull, model.CodeOf(err), "metadata has used up the reserve: %v", err)
+			for _, h := range w.a.hosts {
+				_, free, _ := h.node.FS().Usage()
+				free = min(free, int64(w.disk.capacity)-h.data.Volumes.Bytes())
+				require.Greater(w.t, free, int64(w.disk.reserve/3), "metadata has used up the reserve")
+			}
 			return paths
 		}
 		paths = append(paths, path)
@@ -59,16 +68,19 @@ func (w *spaceWorld) takeFreeSpace(h *host) {
 }
 
 func TestSpace_MetadataNeverWedgesADisk(t *testing.T) {
+	capped := wholeDisk
+	capped.whole = false
 	for name, c := range map[string]struct {
-		disk        diskSize
-		nodes, size int
-		filled      bool
+		disk           diskSize
+		nodes, size    int
+		filled, copies bool
 	}{
 		"empty files on a full disk":      {disk: wholeDisk, filled: true},
 		"empty files on three full disks": {disk: wholeDisk, nodes: 3, filled: true},
-		"empty files at the capacity":     {disk: fullAtReserve, filled: true},
+		"empty files at the capacity":     {disk: capped, filled: true},
 		"only empty files":                {disk: wholeDisk},
 		"only tiny files":                 {disk: wholeDisk, size: 8},
+		"only copies":                     {disk: wholeDisk, size: 8, copies: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newSpaceWorld(t, spaceParams{seed: 10, nodes: c.nodes, disk: c.disk, dirs: plainDirs()})
@@ -76,7 +88,7 @@ func TestSpace_MetadataNeverWedgesADisk(t *testing.T) {
 			if c.filled {
 				paths = w.fill("/models/")
 			}
-			paths = append(paths, w.fillWithMetadata(c.size)...)
+			paths = append(paths, w.fillWithMetadata(c.size, c.copies)...)
 			w.sealAndCompact()
 			w.removeAll(paths)
 			w.run(30 * time.Second)
