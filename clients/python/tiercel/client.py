@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import os
 import uuid
 from typing import (
@@ -147,6 +149,8 @@ class Client(Releases):
             sent = Checksum()
             sent.update(content)
             headers["X-Checksum-Crc32c"] = sent.text()
+            if "/.staging-" in path:  # a repeated publish and a diff recognize equal files by a verified hash
+                headers["Content-Digest"] = f"sha-256=:{base64.b64encode(hashlib.sha256(content).digest()).decode()}:"
             return Receipt.of(self._calls.json("PUT", _file(path), content, headers=headers))
         body, sent = _body.streamed(data)
         receipt = Receipt.of(self._calls.json("PUT", _file(path), body, headers=headers))

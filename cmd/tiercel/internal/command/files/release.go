@@ -36,7 +36,7 @@ func publishCommand() *cli.Command {
 		Use:   "publish PATH NAME",
 		Short: "Publish files that are already stored",
 		Long: `Publishes the present content of the directory PATH as the release NAME. With --from, the files
-of that staging directory replace the content of PATH in one step, and no bytes are copied.
+of that staging directory replace the content of PATH, and no bytes are copied.
 
 A name has letters, digits, ".", "_" and "-". Repeating the command changes nothing.`,
 		Example: `  tiercel release publish /models/llm v1
@@ -145,7 +145,7 @@ func activateCommand() *cli.Command {
 		Use:   "activate PATH RELEASE",
 		Short: "Make an existing release the current one",
 		Long: `Makes RELEASE the current release of the directory PATH. The plain files of PATH become those of
-the release in one step; files that are not in the release are deleted. No bytes are copied.`,
+the release; files that are not in the release are deleted. No bytes are copied.`,
 		Example: `  tiercel release activate /models/llm step-800
   tiercel release activate /models/llm step-800 --if-current step-900`,
 	}, func(c *cli.Call) error {
