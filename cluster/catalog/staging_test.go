@@ -106,3 +106,14 @@ func TestStaging_ALargeOneIsRemovedInSteps(t *testing.T) {
 	assert.Zero(t, r.usedBytes())
 	assert.Empty(t, r.c.Verify())
 }
+
+func TestStaging_EndsWithItsBucket(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(changeBucket("m", &messages.BucketRow{}, nil))
+	area, other := r.staging(llm), r.staging("/m2/")
+	r.mustDo(r.put(area+"w", 1))
+	r.mustDo(changeBucket("m", nil, nil))
+	assert.Equal(t, []string{other}, r.stagings())
+	r.pass(time.Second)
+	assert.Zero(t, r.usedBytes())
+}

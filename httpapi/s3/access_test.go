@@ -60,6 +60,13 @@ func TestPolicy_AStagedFileHasTheRulesOfItsDestination(t *testing.T) {
 	}
 }
 
+func TestListUploads_ShowsAStagedUploadOnlyWithinItsArea(t *testing.T) {
+	s, area := newSite(t), model.StagingAddress("/pail/m/", 1)
+	s.want("", "writer", "POST "+area+"weights?uploads", "")
+	assert.NotContains(t, s.want("", "writer", "GET /pail?uploads", ""), "weights")
+	assert.Contains(t, s.want("", "writer", "GET /pail?uploads&prefix="+keyOf("pail", area), ""), "weights")
+}
+
 func TestPolicy_ADenyOfEverythingLeavesAnAdminThePolicy(t *testing.T) {
 	s := newSite(t)
 	s.setPolicy(says(deny, "*", "*", ""))

@@ -306,7 +306,8 @@ func (r *request) listUploads() error {
 	return r.reply("ListMultipartUploadsResult", out)
 }
 
-// firstUploads returns the entries of a page, and one more if there is one.
+// firstUploads returns the entries of a page, and one more if there is one. Uploads into a staging area are listed
+// only within it.
 func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEntry, err error) {
 	for next := ""; ; {
 		page, err := r.entries(&messages.List{
@@ -322,7 +323,7 @@ func (r *request) firstUploads(l *listing, after uploadEntry) (found []uploadEnt
 				u = uploadEntry{Key: l.prefix + head + l.delimiter}
 			}
 			follows := u.Key > after.Key || u.Key == after.Key && after.UploadId != "" && u.UploadId > after.UploadId
-			if wanted && follows {
+			if wanted && follows && model.StagingOf(listed.Row.Path) == model.StagingOf(prefixOf(r.bucket, l.prefix)) {
 				found = append(found, u)
 			}
 		}

@@ -46,6 +46,25 @@ func (c *State) RenewStaging(tenant, path string, atMs uint64) {
 	}
 }
 
+// EndStagingsBelow ends open staging areas in and below a directory within the budget, and reports whether none is
+// left. Expire removes their files.
+func (c *State) EndStagingsBelow(tenant, dir string) bool {
+	var open []string
+	table.Stagings.Scan(c, StagingName(tenant, dir), "", func(name string, row *messages.StagingRow) bool {
+		if row.State == messages.StagingRow_OPEN {
+			open = append(open, name)
+		}
+		return true
+	})
+	for i, name := range open {
+		if i > 0 && c.Exhausted() {
+			return false
+		}
+		table.Stagings.Put(c, name, &messages.StagingRow{State: messages.StagingRow_ENDED, ActiveMs: c.Clock.RunningMs})
+	}
+	return true
+}
+
 // Stagings returns one page of the addresses of the staging areas that begin with a prefix and have not ended. after
 // and next are as in List.
 func (c *State) Stagings(tenant, prefix, after string) (areas []string, next string) {

@@ -47,7 +47,7 @@ func (c *State) ChangeBucket(e core.Entry, m *messages.ChangeBucket) *messages.C
 		table.Buckets.Put(c, name, row)
 	case old == nil:
 		return refusal.New(model.ReasonNoBucket)
-	case !c.endUploadsOf(m.Tenant, m.Name):
+	case !c.endUploadsOf(m.Tenant, m.Name) || !c.EndStagingsBelow(m.Tenant, "/"+m.Name+"/"):
 		return &messages.CommandResult{Version: e.Index, Id: 1}
 	default:
 		table.Buckets.Delete(c, name)
