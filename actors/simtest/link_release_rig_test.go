@@ -160,8 +160,8 @@ func (s *site) releaseState() (state []string) {
 		state = []string{contentOf(modelDir, plain)}
 		for _, r := range all {
 			state = append(state, fmt.Sprint(r.Name, " ", r.Id, " current:", r.Current, " keep:", r.Keep))
-			files, _ := n.releases().AllFiles(n.ctx, r)
-			for _, f := range files {
+			page, _ := n.releases().ListFiles(n.ctx, r, &messages.List{})
+			for _, f := range page.GetFiles() {
 				n.checkBytes(releases.StoredPath(r, f.Path))
 			}
 		}

@@ -123,28 +123,6 @@ func (s Service) ListFiles(ctx context.Context, r *messages.Release, req *messag
 	})
 }
 
-// AllFiles returns all files of a release in byte order, with the paths of users.
-func (s Service) AllFiles(ctx context.Context, r *messages.Release) ([]*messages.ListedFile, error) {
-	done, err := s.takeListingTurn(ctx, r.Files)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	return s.allFiles(ctx, r)
-}
-
-func (s Service) allFiles(ctx context.Context, r *messages.Release) (files []*messages.ListedFile, _ error) {
-	for after := ""; ; {
-		page, err := s.ListFiles(ctx, r, &messages.List{After: after})
-		if err != nil {
-			return nil, err
-		}
-		if files, after = append(files, page.Files...), page.Next; after == "" {
-			return files, nil
-		}
-	}
-}
-
 // The kinds of a Change.
 const (
 	Added   = "added"

@@ -51,7 +51,6 @@ func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
 			"discard":  s.Discard(ctx, "/s"),
 			"rename":   failure(s.MoveDirectory(ctx, "/m", "/n", false)),
 			"diff":     failure(s.Diff(ctx, "/m", "a", "b")),
-			"list":     failure(s.AllFiles(ctx, &messages.Release{Files: model.MaxAtomicFiles})),
 		} {
 			if tenant == "busy" {
 				assert.Equal(t, model.CodeOverloaded, model.CodeOf(err), name)
@@ -60,6 +59,5 @@ func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
 			}
 		}
 		assert.NoError(t, failure(s.Lease(ctx, "/m", "a", "", 0)))
-		assert.NoError(t, failure(s.AllFiles(ctx, &messages.Release{Files: 1})))
 	}
 }
