@@ -36,7 +36,7 @@ func (w *spaceWorld) readSlowly(n *siteNode, path string, pieces int, pause time
 		return err
 	}
 	defer content.Close()
-	want := w.model.payloads[found.Row.Crc32C].body
+	want := w.model.payloads[payloadKey(found.Row)].body
 	piece := make([]byte, len(want)/pieces+1)
 	for at, failures := 0, 0; at < len(want); {
 		size, err := content.Read(piece)
@@ -241,7 +241,7 @@ func (w *spaceWorld) readAll(n *siteNode, files []*messages.ListedFile) error {
 		if err := n.edge.ReadAt(n.ctx, clientTenant, f.Path, found.Row, 0, body); err != nil {
 			return fmt.Errorf("%s: %w", f.Path, err)
 		}
-		if !bytes.Equal(body, w.model.payloads[f.Row.Crc32C].body) {
+		if !bytes.Equal(body, w.model.payloads[payloadKey(f.Row)].body) {
 			return fmt.Errorf("%s has wrong bytes", f.Path)
 		}
 	}

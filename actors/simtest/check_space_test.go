@@ -128,7 +128,7 @@ func (w *spaceWorld) checkStoredOnce() {
 			continue
 		}
 		seen[recordAddress{e.Volume, e.Offset}] = true
-		p := w.model.payloads[c.Version(clientTenant, named.Path, named.Version).Crc32C]
+		p := w.model.payloads[payloadKey(c.Version(clientTenant, named.Path, named.Version))]
 		stored[p] += int(e.BodyBytes)
 		require.LessOrEqual(w.t, stored[p], p.writes*len(p.body),
 			"space does not converge: the content of %s is stored more often than it was written", named.Path)

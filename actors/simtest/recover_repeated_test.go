@@ -10,7 +10,7 @@ import (
 	"tiercel/internal/recovery"
 )
 
-func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T) {
+func TestStory_ALostPutIsFoundThoughItsPathHasTheSameSizeAndCRC(t *testing.T) {
 	p := newClusterProbe(t, 960, 3)
 	for path, value := range map[string]string{
 		"/models/same": "same", "/models/other": "before", "/models/away": "away",
@@ -34,9 +34,7 @@ func TestStory_APutThatWasRepeatedIsNoFindWhereTheSameLiesAtItsPath(t *testing.T
 		original, _, _ := strings.Cut(strings.TrimPrefix(path, "/lost+found/2"), "~")
 		found = append(found, original)
 	}
-	assert.ElementsMatch(t, []string{"/models/other", "/models/away"}, found,
-		"what a rename took away from there is not there")
+	assert.ElementsMatch(t, []string{"/models/same", "/models/other", "/models/away"}, found)
 	assert.Equal(t, "same", p.value("/models/same"))
 	assert.Equal(t, "away", p.value("/models/there"))
-	assert.False(t, strings.Contains(strings.Join(p.lostAndFound(), " "), "/models/same"))
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -58,8 +59,19 @@ func (d *directory) setLifecycle(n *siteNode) error {
 // payload is the bytes of one write of a client. Copies, moves and rollbacks pass it on.
 type payload struct {
 	body   []byte
-	crc    uint32
-	writes int // how often it may be stored: copies and changes of tier can write it again
+	crc    uint32 // of a chunk: before it got its trailer
+	writes int    // how often it may be stored: copies and changes of tier can write it again
+}
+
+// chunkBytes is the size of the payloads that all have the same CRC. Their rows name them in a digest.
+const chunkBytes = 4321
+
+// payloadKey returns the crc of the payload of a row.
+func payloadKey(row *messages.FileRow) uint32 {
+	if key, err := strconv.ParseUint(row.Digests.GetChecksum(), 10, 32); err == nil {
+		return uint32(key)
+	}
+	return row.Crc32C
 }
 
 const (
@@ -168,7 +180,7 @@ func orForever(d time.Duration) time.Duration {
 // difference returns why the rows of a path, oldest first, cannot follow from a lineage and the rules, or "".
 func (d *directory) difference(want lineage, rows []*messages.FileRow, now time.Duration) string {
 	for _, v := range want {
-		if len(rows) == 0 || rows[0].Crc32C != v.crc || d.versioned && v.id != 0 && v.id != rows[0].VersionID() {
+		if len(rows) == 0 || payloadKey(rows[0]) != v.crc || d.versioned && v.id != 0 && v.id != rows[0].VersionID() {
 			if now < d.keptUntil(&v) {
 				return fmt.Sprintf("version %d of %v is gone, and no rule allows that yet", v.id, v.born)
 			}
@@ -182,6 +194,8 @@ func (d *directory) difference(want lineage, rows []*messages.FileRow, now time.
 			return fmt.Sprintf("version %d is current again", v.id)
 		case v.tier != 0 && tier != v.tier && (tier != d.moveTo || now < v.born+d.moveAfter-clockGrain):
 			return fmt.Sprintf("version %d of %v is in tier %d, and no rule allows that yet", v.id, v.born, tier)
+		case v.tier != 0 && tier > v.tier && now < v.born+d.retain-clockGrain:
+			return fmt.Sprintf("the locked version %d of %v has moved to tier %d", v.id, v.born, tier)
 		}
 	}
 	if len(rows) > 0 {

@@ -57,7 +57,7 @@ func (w *spaceWorld) checkLinked() {
 			if err := s.try(func(n *siteNode) error {
 				files, err := n.list(linkedDir)
 				for _, f := range files {
-					have[i] = append(have[i], fmt.Sprintf("%s %08x", f.Path, f.Row.Crc32C))
+					have[i] = append(have[i], fmt.Sprintf("%s %08x", f.Path, payloadKey(f.Row)))
 				}
 				if err != nil {
 					return err

@@ -59,7 +59,10 @@ func (s *spaceSeed) drawRequest() *fileRequest {
 	if f.dir.prefix == linkedDir && s.link { // which sends it in pieces of pieceBytes
 		return s.put(f.path, 100+random.IntN(hugeBytes))
 	}
-	return s.put(f.path, 100+random.IntN(16<<10))
+	if size := 100 + random.IntN(16<<10); size > 8<<10 || size < 1<<10 {
+		return s.put(f.path, size)
+	}
+	return s.put(f.path, chunkBytes)
 }
 
 // removeFiller returns nil if the file cannot be deleted now.

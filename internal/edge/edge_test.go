@@ -171,6 +171,7 @@ func TestClient_CopyAndRetierKeepContentAndAttributes(t *testing.T) {
 	after, err := n.Stat(t.Context(), "default", "/models/a", true)
 	require.NoError(t, err)
 	assert.Equal(t, uint32(2), after.Row.Tier)
+	assert.Equal(t, before.Row.VersionID(), after.Row.VersionID(), "ETags derive from it")
 	assert.Equal(t, before.Row.ModifiedUnixMs, after.Row.ModifiedUnixMs)
 	assert.Equal(t, "text/plain", after.Row.ContentType)
 	assert.True(t, bytes.Equal(body, n.read(t, "/models/a")))
