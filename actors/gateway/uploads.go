@@ -252,7 +252,7 @@ func (g *Gateway) onFinishUpload(ctx *runtime.Context, m *messages.FinishUpload)
 // givenUp turns "upload not found" into a retryable error. The catalog drops the uploads of a node that is offline for
 // too long.
 func givenUp(err error) error {
-	if model.CodeOf(err) != model.CodeNotFound {
+	if model.CodeOf(err) != model.CodeNotFound || model.ReasonOf(err) == model.ReasonNoMultipart {
 		return err
 	}
 	return model.Errorf(model.CodeUnavailable, "upload",

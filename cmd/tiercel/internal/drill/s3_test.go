@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/httpapi/api"
 	"tiercel/internal/procs"
 )
 
@@ -273,6 +274,9 @@ func TestS3_NoPartIsStoredOnceItsUploadHasEnded(t *testing.T) {
 	_, err = to.Write(half)
 	require.NoError(t, err)
 	assert.Equal(t, "404 Not Found", <-status)
+	var usage api.QuotaList
+	require.NoError(t, nodes.Do(nodes.Nodes[0], "GET", "/quotas?tenant=default", nil, "", &usage))
+	assert.Zero(t, usage.Quotas[0].UsedBytes, "nothing is left")
 }
 
 func listInPagesOfEverySize(t *testing.T, c *s3.Client, bucket string, want []string) {
