@@ -127,8 +127,12 @@ func (c *Context) Watch(pid *actor.PID) {
 // the timer is stopped or the actor restarts first.
 func (c *Context) After(d time.Duration, msg any) Timer {
 	t := &timer{shell: c.shell, msg: msg}
-	host, self := c.shell.host, c.Self()
-	t.cancel = host.StartTimer(d, func() { host.System().Root.Send(self, t) })
+	host, self, due := c.shell.host, c.Self(), c.Now().Add(max(0, d))
+	t.cancel = host.StartTimer(d, func() {
+		now := host.Now()
+		host.Counters().starvation.observe(now.Sub(due), now)
+		host.System().Root.Send(self, t)
+	})
 	return t
 }
 

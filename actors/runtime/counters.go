@@ -24,6 +24,7 @@ type Counters struct {
 	LinkOverflows      atomic.Uint64 // messages to a peer that does not keep up
 
 	misdirectedFrom atomic.Pointer[string] // see Context.TakeMisdirected
+	starvation      starvation             // see Context.Slack
 }
 
 // TakeMisdirected returns the address of the latest sender of a request for another node, which had this node's

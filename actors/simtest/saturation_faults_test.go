@@ -52,6 +52,23 @@ func TestStory_AFrozenFollowerIsFoundQuicklyOnAFullLink(t *testing.T) {
 	assert.Contains(t, s.bad[0], string(follower.name))
 }
 
+// The nodes share a machine that stalls, and get the CPU back one after the other.
+func TestStory_StarvedNodesDoNotSuspectEachOther(t *testing.T) {
+	c := newSaturated(t, Params{Seed: 4116, Nodes: 3, Still: true}, 64<<20)
+	s := c.story
+	for range 12 {
+		for i := range s.hosts {
+			c.write(i, model.TierCritical, 128<<10)
+		}
+		s.world.Run(s.duration(300*time.Millisecond, 400*time.Millisecond))
+		for _, h := range s.hosts {
+			h.node.Pause(s.duration(1600*time.Millisecond, 1800*time.Millisecond))
+		}
+		c.await()
+	}
+	c.finish()
+}
+
 func TestStory_AnAbandonedWriteStopsItsTransfer(t *testing.T) {
 	c := newSaturated(t, Params{Seed: 4111, Nodes: 3, Still: true}, 64<<20)
 	ssd := slices.IndexFunc(c.story.hosts, func(h *host) bool { return diskTypes[h.number%3] == "nvme" })

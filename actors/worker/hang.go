@@ -106,7 +106,8 @@ func (w *Worker) onDiskDue(ctx *runtime.Context) {
 		return
 	}
 	ctx.After(checkEvery.Get(ctx), diskDue{})
-	if ctx.Runtime().DiskProgress().WriteStall(w.atWork.oldest(ctx.Now()), ctx.Now()) > workWaits*w.cfg.AppendTimeout {
+	stall := ctx.Runtime().DiskProgress().WriteStall(w.atWork.oldest(ctx.Now()), ctx.Now())
+	if stall > workWaits*w.cfg.AppendTimeout+ctx.Slack() {
 		w.diskHangs(ctx)
 	}
 	w.reportProgress(ctx)

@@ -226,14 +226,16 @@ func (p *pipeline) onCheck(ctx *runtime.Context) {
 		lags[t.stream] = l
 	}
 	p.lags.Store(&lags)
-	maps.DeleteFunc(p.progressAt, func(_ uint64, at time.Time) bool { return ctx.Now().Sub(at) > p.ackTimeout })
+	timeout := p.ackTimeout + ctx.Slack()
+	maps.DeleteFunc(p.progressAt, func(_ uint64, at time.Time) bool { return ctx.Now().Sub(at) > timeout })
 	for _, s := range streams {
 		l := lags[s]
 		switch idle := min(l.age, ctx.Now().Sub(p.progressAt[s.volume])); {
-		case idle > p.ackTimeout:
+		case idle > timeout:
 			p.onReply(ctx, &messages.ReplicateRecordsReply{
 				Volume: s.volume, Generation: s.generation, Node: p.peer, Error: messages.FromError(
-					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no progress in %v", p.ackTimeout)),
+					model.Errorf(model.CodeDeadlineExceeded, "replicate", "no progress in %v",
+						timeout.Round(time.Millisecond))),
 			})
 		case idle > p.ackTimeout/3:
 			for _, t := range p.flight {

@@ -43,7 +43,7 @@ func (w *Worker) readsHang(ctx *runtime.Context) error {
 	now := ctx.Now()
 	switch {
 	case now.Sub(w.readEnded) < readPause,
-		ctx.Runtime().DiskProgress().ReadStall(w.reads.oldest(now), now) <= workWaits*w.cfg.AppendTimeout:
+		ctx.Runtime().DiskProgress().ReadStall(w.reads.oldest(now), now) <= workWaits*w.cfg.AppendTimeout+ctx.Slack():
 		return nil
 	case now.Sub(w.readTried) >= readPause:
 		w.readTried = now

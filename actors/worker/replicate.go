@@ -110,7 +110,7 @@ func (v *Volume) onCheck(ctx *runtime.Context) {
 
 func (v *Volume) pipelineSilent(ctx *runtime.Context) bool {
 	return slices.ContainsFunc(v.followers, func(f *follower) bool {
-		return f.watermark < v.next && ctx.Now().Sub(f.activeAt) > pipelineWaits*v.ackTimeout
+		return f.watermark < v.next && ctx.Now().Sub(f.activeAt) > pipelineWaits*v.ackTimeout+ctx.Slack()
 	})
 }
 
@@ -141,7 +141,7 @@ func (v *Volume) diskOverdue(ctx *runtime.Context) bool {
 
 // diskStall returns for how long the running write or sync has seen no progress of the disk.
 func (v *Volume) diskStall(ctx *runtime.Context) time.Duration {
-	return ctx.Runtime().DiskProgress().WriteStall(v.busySince, ctx.Now())
+	return ctx.Runtime().DiskProgress().WriteStall(v.busySince, ctx.Now()) - ctx.Slack()
 }
 
 func (v *Volume) diskTimeout() time.Duration {

@@ -44,12 +44,12 @@ func (k *Keeper) responded(ctx *runtime.Context, node string, round uint64) {
 	*k.contact(node) = c
 }
 
-// slack returns what to add to a timeout for the slowest round trip of these workers.
-func (k *Keeper) slack(nodes ...string) (slack time.Duration) {
+// slack returns what to add to a timeout for the slowest round trip of these workers, and for this node's delays.
+func (k *Keeper) slack(ctx *runtime.Context, nodes ...string) (slack time.Duration) {
 	for _, node := range nodes {
 		slack = max(slack, min(2*k.contact(node).roundTrip, maxSlack))
 	}
-	return slack
+	return slack + ctx.Slack()
 }
 
 // onProgress restarts the timeouts of the round and the steps that wait for a busy disk or link.
@@ -103,8 +103,8 @@ func (k *Keeper) onRoundDue(ctx *runtime.Context, m roundDue) {
 		k.requestScores(ctx)
 		return
 	}
-	if left := reportTimeout.Get(ctx) + k.slack(late...) - ctx.Now().Sub(r.since); left > 0 {
-		ctx.After(max(left, time.Millisecond), m)
+	if left := reportTimeout.Get(ctx) + k.slack(ctx, late...) - ctx.Now().Sub(r.since); left > 0 {
+		ctx.After(min(max(left, time.Millisecond), reportTimeout.Get(ctx)), m) // the slack may shrink
 		return
 	}
 	for _, node := range late {

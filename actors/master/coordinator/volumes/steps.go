@@ -203,7 +203,7 @@ func (k *Keeper) onStepDue(ctx *runtime.Context, m stepDue) {
 	if s == nil || s.logging || len(s.waiting) == 0 {
 		return
 	}
-	age := ctx.Now().Sub(s.since) - k.slack(s.waiting...)
+	age := ctx.Now().Sub(s.since) - k.slack(ctx, s.waiting...)
 	switch {
 	case s.action.Kind == rules.Open && age >= openTimeout.Get(ctx):
 		for _, node := range s.waiting {
