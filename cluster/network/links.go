@@ -24,6 +24,9 @@ const (
 	fastAfter, fastAfterMost = 3, 96
 	// retestAfter is the pause between two comparisons of a link, and recoveryPause that of a link that recovers.
 	retestAfter, recoveryPause = 10 * time.Second, 3 * time.Second
+	// A link is first compared if it still looks slow after compareAfter, because the reports of its traffic lag behind
+	// the start of a transfer. An unconfirmed doubt ends after doubtFor.
+	compareAfter, doubtFor = 1500 * time.Millisecond, 5 * time.Second
 	// maxBackoff limits the pause of all tests while the references are slow, too.
 	maxBackoff = time.Minute
 	// forgetAfter is how long a slow result counts.
@@ -62,6 +65,7 @@ type comparison struct {
 type SlowLinks struct {
 	links   map[link]*linkState
 	reports map[string]report
+	doubts  map[link]time.Time // since when transfers wait at a link that carries little
 	running *comparison
 	number  uint64 // of the newest comparison
 	backoff time.Duration
@@ -70,7 +74,9 @@ type SlowLinks struct {
 
 // NewSlowLinks returns a SlowLinks that trusts all links.
 func NewSlowLinks() *SlowLinks {
-	return &SlowLinks{links: make(map[link]*linkState), reports: make(map[string]report)}
+	return &SlowLinks{
+		links: make(map[link]*linkState), reports: make(map[string]report), doubts: make(map[link]time.Time),
+	}
 }
 
 func (s *SlowLinks) state(l link) *linkState {
@@ -160,10 +166,17 @@ func (s *SlowLinks) candidates(workers []Endpoint, now time.Time) (due []link) {
 			}
 		}
 	}
+	maps.DeleteFunc(s.doubts, func(l link, since time.Time) bool {
+		return traffic[l] >= slowRate || waiting[l] == 0 && now.Sub(since) >= doubtFor
+	})
 	for _, w := range workers {
 		for _, l := range []link{{w.Host, false}, {w.Host, true}} {
 			state := cmp.Or(s.links[l], &linkState{})
-			doubted := state.verdict != nil || state.slow > 0 || waiting[l] > 0 && traffic[l] < slowRate
+			doubted := state.verdict != nil || state.slow > 0
+			if waiting[l] > 0 && traffic[l] < slowRate {
+				s.doubts[l] = cmp.Or(s.doubts[l], now)
+				doubted = doubted || now.Sub(s.doubts[l]) >= compareAfter
+			}
 			if doubted && traffic[l] > 0 && !now.Before(state.due) && !slices.Contains(due, l) {
 				due = append(due, l)
 			}

@@ -28,8 +28,9 @@ func TestSlowLinks_JudgeByComparison(t *testing.T) {
 		mostTests  int
 	}{
 		{"a trickle", []condition{slow}, true, 2},
-		{"one slow test", []condition{{1, 0, 2, 90, false}, fast}, false, 3},
+		{"one slow test", []condition{{3, 0, 2, 90, false}, fast}, false, 3},
 		{"a full link is not tested", []condition{{60, 0, 95, 90, false}}, false, 0},
+		{"nor while its report lags", []condition{{2, 0, 1, 90, false}, {9, 0, 95, 90, false}}, false, 0},
 		{"a test gets a share of a busy link", []condition{{60, 0, 15, 20, false}}, false, 6},
 		{"all links are slow", []condition{{300, 0, 1, 5, false}}, false, 9},
 		{"a cut", []condition{{60, 0, 1, 90, true}}, false, 6},

@@ -50,6 +50,7 @@ type network struct {
 	a, b, c holderLink
 	catalog *messages.DescribeVolumesReply
 	records uint64
+	peak    int // of the bytes in flight from all holders
 }
 
 func onNetwork(t *testing.T, cacheBytes int64, test func(*testing.T, *network)) {
@@ -104,6 +105,7 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 	l, size := map[string]*holderLink{"a": &n.a, "b": &n.b, "c": &n.c}[to.Id], int(m.To-m.From)
 	var link holderLink
 	n.locked(func() { l.inFlight += size; l.peak = max(l.peak, l.inFlight); link = *l })
+	n.locked(func() { n.peak = max(n.peak, n.a.inFlight+n.b.inFlight+n.c.inFlight) })
 	defer n.locked(func() { l.inFlight -= size })
 	if time.Now().Before(link.downUntil) {
 		elapse(ctx, time.Duration(m.Header.BudgetMs)*time.Millisecond)

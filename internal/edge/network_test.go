@@ -33,6 +33,14 @@ func TestNetwork_ReadersFillTheLinksOfAllHolders(t *testing.T) {
 	}
 }
 
+func TestNetwork_ASlowClientCausesNoBurst(t *testing.T) {
+	onNetwork(t, 0, func(t *testing.T, n *network) {
+		n.get(n.file(mib))
+		assert.NoError(t, n.download(t.Context(), n.file(16*mib), 0, 16*mib, mib))
+		assert.LessOrEqual(t, n.peak, mib, "more than the client's first read was in flight")
+	})
+}
+
 func TestNetwork_EqualHoldersShareSmallReads(t *testing.T) {
 	onNetwork(t, 0, func(t *testing.T, n *network) {
 		for range 90 {

@@ -130,7 +130,7 @@ func (l *lane) dispatch() {
 		case len(p.failed) == len(p.src.Holders):
 			l.fetcher.finish(p, nil, p.failed)
 			return true
-		case p.failed == nil && l.blocked[p.block.volume]:
+		case p.failed == nil && l.blocked[p.block.volume], p.chained():
 			return false
 		}
 		views := l.view(p, now)

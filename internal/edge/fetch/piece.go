@@ -40,6 +40,7 @@ type piece struct {
 	lane     *lane
 	turn     int64      // its place in the lane's queue
 	attempts []*attempt // in flight, oldest first; none: it is queued
+	after    *piece     // is fetched first, unless a read waits for this one
 	failed   Failures
 
 	// For the cache:
@@ -50,6 +51,19 @@ type piece struct {
 
 func (p *piece) bytes() int64 { return int64(p.to - p.from) }
 func (p *piece) cost() int64  { return reads.Cost(p.bytes()) }
+
+// chained reports whether the piece must wait for another one. It does not while all its holders are unmeasured:
+// otherwise hedges would measure the idle ones.
+func (p *piece) chained() bool {
+	return p.after != nil && p.after.body == nil && p.after.err == nil &&
+		slices.ContainsFunc(p.src.Holders, func(h Holder) bool { return p.lane.peer(h.Node).estimate.Measured() })
+}
+
+func (p *piece) unchain() {
+	if p.after != nil {
+		p.after, p.lane.changed = nil, true
+	}
+}
 
 // claim appends the pieces that cover a range to pieces, and queues the missing ones.
 func (r *Reader) claim(ctx context.Context, src *Source, from, to uint64, pieces []*piece) []*piece {
@@ -125,7 +139,7 @@ func (f *Fetcher) finish(p *piece, body []byte, err error) {
 		p.lane.end(p.attempts[0])
 	}
 	p.body, p.err, p.lane.changed = body, err, true
-	p.ctx, p.src, p.attempts, p.failed = nil, nil, nil, nil
+	p.ctx, p.src, p.attempts, p.after, p.failed = nil, nil, nil, nil, nil
 	if err != nil {
 		f.unlist(p)
 	}

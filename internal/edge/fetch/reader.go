@@ -13,6 +13,9 @@ import (
 // MaxAheadBytes is how far one reader reads ahead.
 const MaxAheadBytes = reads.MaxWindow
 
+// bufferedBytes is how much a socket may accept at once, however slow its client is.
+const bufferedBytes = 2 << 20
+
 // Reader is one consumer of content, such as a download. It is not safe for concurrent use.
 type Reader struct {
 	fetcher *Fetcher
@@ -27,6 +30,7 @@ type Reader struct {
 	position   reads.Position
 	ahead      []prefetched
 	aheadBytes int64
+	parallel   bool // it has caught up with a read-ahead of one piece at a time
 }
 
 // prefetched is a claim that lasts until the reader reaches an offset of the file.
@@ -60,6 +64,7 @@ func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []b
 	f := r.fetcher
 	f.mu.Lock()
 	pieces := r.claim(ctx, src, from, to, make([]*piece, 0, 4))
+	r.expedite(pieces)
 	f.unlock()
 	out, err = f.collect(ctx, pieces, from, to, dst)
 	f.mu.Lock()
@@ -71,6 +76,19 @@ func (r *Reader) Read(ctx context.Context, src *Source, from, to uint64, dst []b
 		f.release(p)
 	}
 	return out, err
+}
+
+// expedite lets the pieces of a read start now. If the reader has caught up with its read-ahead, all of that starts.
+func (r *Reader) expedite(pieces []*piece) {
+	for _, p := range pieces {
+		p.unchain()
+		if p.body == nil && !r.parallel && r.position.At-r.start >= bufferedBytes {
+			r.parallel = true
+			for _, a := range r.ahead {
+				a.piece.unchain()
+			}
+		}
+	}
 }
 
 func (f *Fetcher) collect(ctx context.Context, pieces []*piece, from, to uint64, dst []byte) ([]byte, error) {
@@ -107,6 +125,9 @@ func (r *Reader) Prefetch(ctx context.Context, src *Source, from, to, until uint
 		return false
 	}
 	for _, p := range r.claim(ctx, src, from, to, nil) {
+		if !r.parallel && len(r.ahead) > 0 && p.claims == 1 && p.body == nil && p.lane == &f.large {
+			p.after = r.ahead[len(r.ahead)-1].piece
+		}
 		r.ahead = append(r.ahead, prefetched{p, until})
 		r.aheadBytes += p.cost()
 		f.ahead += p.cost()
