@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -64,6 +65,23 @@ func TestAdmission_AFullUploadQueueRejectsBeforeTheBody(t *testing.T) {
 		"Expect: 100-continue\r\nContent-Length: 9000000\r\n\r\n", true)
 	wantError(t, r, 429, "overloaded")
 	assert.NotEmpty(t, r.header.Get("Retry-After"))
+}
+
+func TestAdmission_OverloadClosesTheConnectionOfALargeUpload(t *testing.T) {
+	w := overTCP(t, Config{Tokens: fixtures.Tokens, Overloaded: func(owner string) bool { return owner == "acme" }})
+	for i, c := range []struct {
+		token  string
+		size   int
+		closed bool
+	}{{"acme-rw", 1 << 20, true}, {"acme-rw", 100 << 10, false}, {"umbrella", 1 << 20, false}} {
+		_, replies := w.send(fmt.Sprintf("%sContent-Length: %d\r\n\r\n%s",
+			withToken("PUT", fmt.Sprint(request.FilesPrefix, i), c.token), c.size, pattern(c.size)), false)
+		r, err := http.ReadResponse(replies, nil)
+		require.NoError(t, err)
+		assert.Equal(t, 201, r.StatusCode, "%+v", c)
+		assert.Equal(t, c.closed, r.Close, "%+v", c)
+		require.NoError(t, r.Body.Close())
+	}
 }
 
 func TestAdmission_ABusyTenantLeavesRoomForOthers(t *testing.T) {

@@ -187,7 +187,8 @@ func TestExtentReader_GoesOnWhereTheContentIsNow(t *testing.T) {
 			}
 		}
 		r := &extentReader{
-			ctx: t.Context(), client: c, tenant: "default", path: "/a", version: 5, extents: s.Row.Extents, left: 300,
+			ctx: t.Context(), client: c, tenant: "default", path: "/a", id: s.Row.VersionID(),
+			extents: s.Row.Extents, left: 300,
 		}
 		out, err := io.ReadAll(iotest.OneByteReader(io.LimitReader(r, 1000)))
 		require.NoError(t, err, "compacted at read %d", at)
@@ -201,7 +202,8 @@ func TestExtentReader_DoesNotMixTwoVersions(t *testing.T) {
 	s, err := c.Stat(t.Context(), "default", "/a", false)
 	require.NoError(t, err)
 	r := &extentReader{
-		ctx: t.Context(), client: c, tenant: "default", path: "/a", version: 5, extents: s.Row.Extents, left: 300,
+		ctx: t.Context(), client: c, tenant: "default", path: "/a", id: s.Row.VersionID(),
+		extents: s.Row.Extents, left: 300,
 	}
 	_, err = io.ReadFull(r, make([]byte, 150))
 	require.NoError(t, err)

@@ -233,7 +233,8 @@ func (p *putting) finish(ctx context.Context) (*messages.PutReply, error) {
 		}
 		p.describe()
 		if p.turns != nil {
-			defer p.turns.Send(p.size)()
+			ended := p.turns.Send(p.size)
+			defer func() { ended(p.finished) }()
 		}
 		reply, err = ask[*messages.PutReply](ctx, p.client, &messages.Put{
 			Header: &messages.Header{}, File: p.file, Body: p.buf.data, IdempotencyKey: p.req.IdempotencyKey,

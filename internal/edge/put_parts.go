@@ -154,7 +154,7 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 	msg := &messages.UploadPart{Header: &messages.Header{}, Upload: p.upload, Part: p.parts, Body: buf.data}
 	p.flight, p.flightBytes, p.hashed = append(p.flight, sent), p.flightBytes+sent.bytes, sent.hashed
 	p.parts++
-	stored := p.turns.Send(int64(sent.bytes))
+	ended := p.turns.Send(int64(sent.bytes))
 	go func() {
 		if hashedBefore != nil {
 			<-hashedBefore
@@ -166,7 +166,7 @@ func (p *putting) sendPart(ctx context.Context, then func(b *buffer, unused bool
 	}()
 	go func() {
 		r, err := consult[*messages.UploadPartReply](ctx, p.client, "upload part", msg)
-		stored()
+		ended(err == nil)
 		<-sent.hashed
 		then(buf, err == nil && !r.BodyHeld)
 		sent.err = err

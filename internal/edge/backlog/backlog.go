@@ -132,29 +132,33 @@ func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 }
 
 // Send records that a part was read and is being stored. Any goroutine calls done when the part has its outcome.
-func (u *Upload) Send(bytes int64) (done func()) {
+func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	u.backlog.mu.Lock() // without change: the upload competes for the room that this frees
 	defer u.backlog.mu.Unlock()
 	u.endReading()
 	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(time.Since(u.since)+1))
 	u.sent += bytes
 	u.queue.storing += bytes
-	return func() {
+	return func(stored bool) {
 		u.change(func(now time.Time) {
 			u.queue.storing -= bytes
-			u.queue.drain(now, bytes)
+			if stored {
+				u.queue.drain(now, bytes)
+			}
 		})
 	}
 }
 
 // Close removes the upload. completed says whether the file was stored.
 func (u *Upload) Close(completed bool) {
-	u.change(func(time.Time) {
+	u.change(func(now time.Time) {
 		q := u.queue
 		u.endReading()
 		q.uploads--
 		if completed {
 			q.vacancies = min(q.vacancies+1, q.uploads)
+		} else {
+			q.grewAt = now // the clients of other old uploads may have left, too
 		}
 		if q.uploads == 0 {
 			delete(u.backlog.queues, u.owner)
@@ -172,6 +176,9 @@ func (u *Upload) change(f func(now time.Time)) {
 	for q.waiting() > 0 {
 		window := baseBytes/int64(len(b.queues)) + q.drain(now, 0)
 		room := window - q.reading - q.storing
+		if q.overloaded(now) { // on a slow link, baseBytes take seconds of a client's patience
+			room -= baseBytes / 2 / int64(len(b.queues))
+		}
 		switch {
 		case q.uploads == 1 && len(b.queues) == 1:
 			room = model.MaxExtentBytes

@@ -73,7 +73,7 @@ func (n *node) put(c client) (completed bool) {
 			n.link <- struct{}{}
 			n.elapse(mibTime * time.Duration(bytes) / mib)
 			<-n.link
-			done()
+			done(true)
 		})
 	}
 	parts.Wait()
@@ -116,6 +116,31 @@ func TestGoodputLevelsOffUnderOverload(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestImpatientClientsCompleteUnderOverload(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		bytes := n.offer(10, client{size: 2 * mib, timeout: 12 * mibTime})
+		n.elapse(500 * mibTime)
+		assert.GreaterOrEqual(t, bytes.Load()/mib, int64(450))
+	})
+}
+
+func TestFailedPartsDoNotWidenTheWindow(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		u := n.Open("", mib)
+		defer u.Close(false)
+		u.Send(mib)(false)
+		assert.Zero(t, u.queue.drain(time.Now(), 0))
+	})
+}
+
+func TestAfterAnOverloadANewUploadOvertakesAbandonedOnes(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		n.crowd(1000, client{size: 8 * mib, timeout: growthPeriod})
+		n.elapse(2 * growthPeriod)
+		assert.True(t, n.put(client{size: 8 * mib, timeout: 10 * time.Second}))
+	})
 }
 
 func TestPatientWritersAreNeitherRejectedNorLeftIdle(t *testing.T) {

@@ -16,7 +16,7 @@ type queue struct {
 
 	admittedAt time.Time // of the last first part
 	vacancies  int       // completed uploads that no arrival has replaced
-	grewAt     time.Time // of the last arrival without a vacancy
+	grewAt     time.Time // of the last arrival without a vacancy, or the last failure
 }
 
 // drain adds bytes that have left the backlog. It returns about the sum of the last targetDelay.
