@@ -51,10 +51,11 @@ With T = the rate of plain TCP between two nodes, N nodes, and E nodes that have
   writes  min(E*T/2, N*T/3)      a primary sends two copies, and three nodes receive each byte
   reads   min(E*T, N*T/(2-3/N))  the entry node sends each byte, and fetches the share 1-3/N from a holder
 "copies" is the fewest of any file. "503" counts backpressure, which is retried. "CPU" is the use of all processors.
+"steal" is the share of their time that the hypervisor withheld. If it is high, the row measures the machine.
 A row meets its aim only with no error, three copies and no election.
 `
 
-const networkColumns = "%-9s %5v  %-10s %-10s %-6s %6v %6v %9v %4v %4v  %s\n"
+const networkColumns = "%-9s %5v  %-10s %-10s %-6s %6v %6v %9v %4v %4v %5v  %s\n"
 
 // networkBench holds the flags, and the results that the rows of one rate share.
 type networkBench struct {
@@ -101,7 +102,7 @@ func networkCommand(ctx context.Context, w io.Writer, arguments []string) error 
 	for _, rate := range rates {
 		b.megabits, b.baselines, b.peak = rate, make(map[procs.Path]tcpBaseline), 0
 		fmt.Fprintf(w, "\n%d Mbit/s\n"+networkColumns, rate,
-			"row", "nodes", "result", "aim", "", "errors", "copies", "elections", "503", "CPU", "")
+			"row", "nodes", "result", "aim", "", "errors", "copies", "elections", "503", "CPU", "steal", "")
 		for _, row := range rows {
 			if err := inDirectory(b.dataDir, func(dir string) error { return b.runRow(ctx, row, dir) }); err != nil {
 				return fmt.Errorf("%s at %d Mbit/s: %w", row.key, rate, err)
@@ -150,7 +151,8 @@ func (b *networkBench) runRow(ctx context.Context, row networkRow, dir string) e
 		verdict = "met"
 	}
 	fmt.Fprintf(b.out, networkColumns, row.key, nodes, f.result, f.aim, verdict, len(r.failures), r.copies,
-		term-firstTerm, cluster.Rejected.Load(), fmt.Sprintf("%.0f%%", 100*r.cpuShare), f.detail)
+		term-firstTerm, cluster.Rejected.Load(), fmt.Sprintf("%.0f%%", 100*r.cpuShare),
+		fmt.Sprintf("%.0f%%", 100*r.stealShare), f.detail)
 	if len(r.failures) > 0 {
 		fmt.Fprintf(b.out, "  first error: %v\n", r.failures[0])
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -20,13 +21,14 @@ const fullCopies = 3
 // networkRun is one row on its cluster.
 type networkRun struct {
 	*networkBench
-	ctx      context.Context
-	network  *procs.Network
-	cluster  *procs.Cluster
-	tcp      tcpBaseline
-	cpuShare float64
-	files    atomic.Uint64
-	moved    atomic.Int64 // bytes of successful transfers
+	ctx        context.Context
+	network    *procs.Network
+	cluster    *procs.Cluster
+	tcp        tcpBaseline
+	cpuShare   float64
+	stealShare float64
+	files      atomic.Uint64
+	moved      atomic.Int64 // bytes of successful transfers
 
 	mu       sync.Mutex
 	failures []error
@@ -97,6 +99,7 @@ func (r *networkRun) measure(clients int, client func(i int)) (transferred, erro
 	}
 	r.moved.Store(0)
 	began, cpu := time.Now(), cpuOf(r.cluster)+ownCPU()
+	ticks := readCPUTicks()
 	var running sync.WaitGroup
 	for i := range clients {
 		running.Go(func() { client(i) })
@@ -104,9 +107,33 @@ func (r *networkRun) measure(clients int, client func(i int)) (transferred, erro
 	running.Wait()
 	seconds, content := time.Since(began).Seconds(), float64(r.moved.Load())
 	r.cpuShare = (cpuOf(r.cluster) + ownCPU() - cpu).Seconds() / seconds / float64(runtime.NumCPU())
+	r.stealShare = readCPUTicks().stolenSince(ticks)
 	after, err := r.network.Traffic()
 	return transferred{
 		content: content, goodput: content / seconds, network: float64(after.Total - before.Total),
 		betweenNodes: float64(after.BetweenNodes - before.BetweenNodes),
 	}, err
+}
+
+// cpuTicks is the time of all processors by state, in the order of /proc/stat. The last state is steal.
+type cpuTicks [8]float64
+
+// readCPUTicks returns zeros if the system does not report them.
+func readCPUTicks() cpuTicks {
+	stat, _ := os.ReadFile("/proc/stat")
+	return parseCPUTicks(string(stat))
+}
+
+func parseCPUTicks(stat string) (t cpuTicks) {
+	_, _ = fmt.Sscan(stat, new(string), &t[0], &t[1], &t[2], &t[3], &t[4], &t[5], &t[6], &t[7])
+	return t
+}
+
+func (t cpuTicks) stolenSince(before cpuTicks) float64 {
+	var total float64
+	for i := range t {
+		t[i] -= before[i]
+		total += t[i]
+	}
+	return t[len(t)-1] / max(1, total)
 }

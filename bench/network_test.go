@@ -15,3 +15,9 @@ func TestAllowed_FollowsTheBusiestLink(t *testing.T) {
 		assert.InDelta(t, c.reads, allowedReads(c.clients, c.nodes), 1e-9, "%+v", c)
 	}
 }
+
+func TestCPUTicks_StealIsAShareOfTheInterval(t *testing.T) {
+	before := parseCPUTicks("cpu  100 0 100 100 0 0 0 900 7 0\ncpu0 1")
+	assert.Equal(t, 0.25, parseCPUTicks("cpu  150 0 110 110 0 0 5 925 50 0\ncpu0 2").stolenSince(before))
+	assert.Zero(t, parseCPUTicks("").stolenSince(cpuTicks{}))
+}
