@@ -125,8 +125,12 @@ func (p *putting) read(ctx context.Context) (err error) {
 	}
 	if p.req.Size > model.MaxExtentBytes || p.req.Digest != nil && p.req.Size >= parallelDigestBytes {
 		// Read nothing of a large body before a master has accepted the upload.
+		guessed := p.partClass(0)
 		if err := p.open(ctx); err != nil {
 			return err
+		}
+		if p.granted == guessed { // the first upload of a process learns only now whether its parts cross the network
+			p.granted = p.partClass(0)
 		}
 	}
 	first := classFor(p.req.Size)
