@@ -125,3 +125,21 @@ func TestExpire_ACommandWithAnEarlierTimeDoesNotTurnTheClockBack(t *testing.T) {
 	r.mustDo(late)
 	assert.Equal(t, before, r.c.Expiry().RunningMs)
 }
+
+func TestExpire_StampsTheMarkersOfEachTenant(t *testing.T) {
+	r, tenants := newRig(t), []string{"a", "b"}
+	for _, tenant := range tenants {
+		r.mustDo(&messages.Command{Kind: &messages.Command_SetVersioning{
+			SetVersioning: &messages.SetVersioning{Tenant: tenant, Prefix: "/m/", State: enabled},
+		}})
+		rule, put := setRule(&messages.LifecycleRule{Prefix: "/m/", ExpireAfterSeconds: 1}), r.put("/m/f", 1)
+		rule.GetSetLifecycle().Tenant, put.GetPutFile().File.Tenant = tenant, tenant
+		r.mustDo(rule)
+		r.mustDo(put)
+	}
+	r.mustDo(r.expire(time.Minute))
+	for _, tenant := range tenants {
+		old := r.c.Page(&messages.List{Tenant: tenant, Of: messages.List_VERSIONS}).Files[1].Row
+		assert.Greater(t, old.ReplacedStamp, old.StoredStamp, tenant)
+	}
+}

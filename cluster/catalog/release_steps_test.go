@@ -241,3 +241,26 @@ func TestPublish_StopsCopyingWhenTheDisksHaveNoRoom(t *testing.T) {
 	assert.EqualValues(t, model.CodeClusterFull, r.inBudget(publish).Code)
 	assert.True(t, r.inSteps(publishFrom("/s/", llm, "a")).Created, "the staged files have stayed")
 }
+
+func TestLargeRelease_ReservesItsQuota(t *testing.T) {
+	r := newRig(t)
+	r.fill(llm, 0, manyFiles, 1)
+	used, _ := r.used()
+	r.limit(2 * used)
+	cmd := publishFrom("", llm, "a")
+	r.stepTo(messages.ActivationRow_COPY, cmd)
+	r.refusesFor("quota", r.put("/other", uint64(used/2)))
+	require.True(t, r.inSteps(cmd).Created)
+}
+
+func TestLargeRelease_KeepsWritesThatFollowItsBeginning(t *testing.T) {
+	r := newRig(t)
+	from := r.staging(llm)
+	r.fill(from, 0, manyFiles, 1)
+	r.stepTo(messages.ActivationRow_WRITE, publishFrom(from, llm, "a"))
+	r.inBudget(r.put(llm+"new", 2))
+	r.inBudget(r.put(fmt.Sprintf("%s%05d", llm, manyFiles-1), 2))
+	r.finishInBackground()
+	assert.Equal(t, map[uint64]int{1: manyFiles - 1, 2: 2}, r.bySize(llm, ""))
+	assert.Equal(t, map[uint64]int{1: manyFiles}, r.bySize(llm, "a"))
+}

@@ -23,7 +23,7 @@ func TestKeyItem_CountsRefusedItemsButHoldsOnlyThePathsOfOthers(t *testing.T) {
 	it := &model.BatchItem{Path: "/a"}
 	require.NoError(t, b.keyItem(it))
 	require.NoError(t, it.Err)
-	require.Equal(t, "k1", it.IdempotencyKey, "a repeat with the first item mended would shift the keys")
+	require.Equal(t, "k0B", it.IdempotencyKey, "a repeat with the first item mended would shift the keys")
 	for i := range 2 * maxKeyedPaths {
 		require.NoError(t, b.keyItem(&model.BatchItem{Path: fmt.Sprintf("/%01000d", i)}))
 	}

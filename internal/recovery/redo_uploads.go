@@ -47,7 +47,9 @@ func (r *redoing) storeUploads(ctx context.Context) error {
 		switch err := r.storeUpload(ctx, kept); model.CodeOf(err) {
 		case "", model.CodeNotFound, model.CodeQuotaExceeded:
 		default:
-			return err
+			if model.ReasonOf(err) != model.ReasonStagingEnded {
+				return err
+			}
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/quota"
 	"tiercel/messages"
 )
@@ -9,6 +10,9 @@ import (
 // CheckQuota refuses to raise a tenant's usage above one of its limits, or while the disks have no room for
 // metadata.
 func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResult {
+	if c.LimitedTenants[name] {
+		more = c.withReserved(name, more)
+	}
 	switch t := c.TenantByName[name]; {
 	case c.NoRoom && (more.Files > 0 || more.Files == 0 && more.Bytes > 0):
 		return refusal.New("no_room")
@@ -21,6 +25,21 @@ func (c *State) CheckQuota(name string, more quota.Usage) *messages.CommandResul
 			"files", refusal.Signed(t.Row.Files))
 	}
 	return nil
+}
+
+// withReserved adds to an increase what the tenant's unfinished activations were granted and have not used yet.
+func (c *State) withReserved(tenant string, more quota.Usage) quota.Usage {
+	table.Activations.Scan(c, tenant+"\x00", "", func(_ string, a *messages.ActivationRow) bool {
+		granted := a.Pass >= messages.ActivationRow_COPY && a.Repeats == ""
+		if granted && more.Bytes > 0 {
+			more.Bytes += max(a.NeededBytes, 0)
+		}
+		if granted && more.Files > 0 {
+			more.Files += max(a.NeededFiles, 0)
+		}
+		return true
+	})
+	return more
 }
 
 // ChargeFor returns what a new file will be charged.

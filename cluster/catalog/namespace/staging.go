@@ -46,12 +46,12 @@ func (c *State) RenewStaging(tenant, path string, atMs uint64) {
 	}
 }
 
-// EndStagingsBelow ends open staging areas in and below a directory within the budget, and reports whether none is
+// EndStagingsBelow ends the staging areas in and below a directory within the budget, and reports whether none is
 // left. Expire removes their files.
 func (c *State) EndStagingsBelow(tenant, dir string) bool {
 	var open []string
 	table.Stagings.Scan(c, StagingName(tenant, dir), "", func(name string, row *messages.StagingRow) bool {
-		if row.State == messages.StagingRow_OPEN {
+		if row.State != messages.StagingRow_ENDED {
 			open = append(open, name)
 		}
 		return true

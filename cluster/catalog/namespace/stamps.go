@@ -34,15 +34,16 @@ func TimeOf(stamp uint64) int64 { return messages.StampTime(stamp).UnixMicro() }
 // NextStamp returns the stamp of a log entry. It is higher than those of the tenant's earlier entries, so "all changes
 // up to a stamp" is always a state that the files really had.
 func (c *State) NextStamp(e core.Entry, tenant string) uint64 {
-	row := c.TenantOf(tenant).Row
+	t := c.TenantOf(tenant)
+	row := t.Row
 	if row.VersionClock == nil {
 		row.VersionClock = &messages.VersionClock{}
 	}
 	clock := row.VersionClock
-	if c.stampedAt == e.Index { // both paths of a move change at one moment
+	if t.stampedAt == e.Index { // both paths of a move change at one moment
 		return clock.NewestStamp
 	}
-	c.stampedAt = e.Index
+	t.stampedAt = e.Index
 	stamp := c.ReadClock(e, tenant, clock)
 	clock.NewestStamp = max(stamp, clock.NewestStamp+1)
 	return clock.NewestStamp

@@ -37,10 +37,9 @@ type State struct {
 	Scans      int                                           // rows under table.PrefixScan
 	Planner    Planner
 
-	lastKey   *keyRow
-	stampedAt uint64            // index of the entry that got the newest stamp; not part of the state
-	records   []storage.Record  // for Account
-	file      *messages.FileRow // for NewRow
+	lastKey *keyRow
+	records []storage.Record  // for Account
+	file    *messages.FileRow // for NewRow
 }
 
 // New returns the state of an index, before any row is loaded.

@@ -40,6 +40,8 @@ type Tenant struct {
 	table.Marks
 	Name string
 	Row  *messages.TenantRow
+
+	stampedAt uint64 // index of the entry that got its newest stamp; not part of the state
 }
 
 func (t *Tenant) Key() string                   { return tenantKey(t.Name) }

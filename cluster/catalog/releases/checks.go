@@ -135,14 +135,9 @@ func (c *State) countFile(_ core.Entry, a *activation, f *messages.ListedFile) {
 	}
 }
 
-// endCount checks the quota, less what the tenant's other activations were granted and have not used yet.
+// endCount checks the quota. From now on, CheckQuota keeps what the activation needs from other writes.
 func (c *State) endCount(a *activation) *messages.CommandResult {
 	more := quota.Usage{Bytes: a.NeededBytes, Files: a.NeededFiles}
-	for _, other := range c.activationsOf(a.Request.Tenant) {
-		if other.Pass >= messages.ActivationRow_COPY && other.Repeats == "" {
-			more = more.Plus(quota.Usage{Bytes: max(other.NeededBytes, 0), Files: max(other.NeededFiles, 0)})
-		}
-	}
 	if refused := c.CheckQuota(a.Request.Tenant, more); refused != nil {
 		return refused
 	}

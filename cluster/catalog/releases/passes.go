@@ -157,11 +157,13 @@ func (c *State) clearFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	}
 }
 
-// writeFile makes a plain file equal to a file of the release.
+// writeFile makes a plain file equal to a file of the release, unless it was written after the activation began.
 func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	tenant, p := a.Request.Tenant, c.planFile(a, f)
 	addNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
-	c.WritePlain(e, tenant, a.Release, p)
+	if p.Plain.VersionID() <= a.Began {
+		c.WritePlain(e, tenant, a.Release, p)
+	}
 }
 
 func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
@@ -169,9 +171,9 @@ func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
 	return PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
 }
 
-// pruneFile deletes a plain file that the release lacks.
+// pruneFile deletes a plain file that the release lacks, unless it was written after the activation began.
 func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
-	if !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
+	if f.Row.VersionID() <= a.Began && !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
 		c.RemoveFile(e, a.Request.Tenant, a.Request.Directory+f.Path, f.Row)
 	}
 }
