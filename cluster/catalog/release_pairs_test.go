@@ -96,3 +96,24 @@ func TestMoment_HasNoStagedFiles(t *testing.T) {
 	r.mustDo(dated(5000, r.put(r.staging(llm)+"later", 1)))
 	assert.Len(t, r.at("/m/", 4_000_000), 1)
 }
+
+func TestMoveDirectory_RejectsAFileThatWouldEnterAStagingArea(t *testing.T) {
+	r := newRig(t)
+	area := r.staging(llm)
+	r.mustDo(r.put(area+"f", 10))
+	r.mustDo(r.put(area+area[len(llm):]+"f", 1))
+	r.refusesFor("bad_path", &messages.Command{Kind: &messages.Command_MoveDirectory{
+		MoveDirectory: &messages.MoveDirectory{Tenant: "default", From: area, To: llm},
+	}})
+}
+
+func TestPublish_OfAPrivateFileReplacesAnEqualPublicOne(t *testing.T) {
+	r := newRig(t)
+	public := r.put(llm + "f")
+	public.GetPutFile().File.Public = true
+	r.mustDo(public)
+	area := r.staging(llm)
+	r.mustDo(r.put(area + "f"))
+	r.mustDo(publishFrom(area, llm, "a"))
+	assert.False(t, r.c.Version("default", llm+"f", 0).Public)
+}

@@ -95,7 +95,7 @@ func (c *State) ChargeToWrite(tenant, dir string, f PlannedFile) quota.Usage {
 // not prove that: some formats end with their own checksum, which makes that of the whole file a constant.
 func SameFile(a, b *messages.FileRow) bool {
 	if a == nil || a.SizeBytes != b.SizeBytes || a.Tier != b.Tier || a.ContentType != b.ContentType ||
-		!maps.Equal(a.Meta, b.Meta) {
+		a.Public != b.Public || !maps.Equal(a.Meta, b.Meta) {
 		return false
 	}
 	return sameRecords(a, b)
