@@ -87,7 +87,11 @@ func (g *wary) Delete(
 }
 
 func (g *wary) List(ctx context.Context, req *messages.List) (*messages.ListReply, error) {
-	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(req.Prefix))
+	prefix := req.Prefix
+	if req.Of == messages.List_UPLOADS { // names are not paths
+		prefix = "/" + prefix
+	}
+	g.check("list", g.own(req.Tenant), model.CheckStoredPrefix(prefix))
 	if req.Limit < 1 || req.Limit > model.MaxListLimit || req.Delimiter != "" && req.Delimiter != "/" {
 		g.check("list", fmt.Errorf("%v", req))
 	}

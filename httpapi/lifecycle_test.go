@@ -55,7 +55,7 @@ func TestLifecycle_ABadRuleIsRejectedWithTheReason(t *testing.T) {
 	for fields, reason := range map[string]string{
 		`"evict":true`:                                    "is required",
 		`"prefix":"c/","evict":true`:                      "must start with",
-		`"prefix":"/.s3/","evict":true`:                   "/.s3/ holds",
+		`"prefix":"/.s3/","evict":true`:                   "/.s3/ is reserved",
 		`"prefix":"/c/","evict":false`:                    "no action",
 		`"prefix":"/c/","evict":1`:                        "true or false",
 		`"prefix":"/c/","expire_after":1`:                 "did you mean",

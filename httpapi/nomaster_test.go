@@ -138,6 +138,7 @@ func TestWithoutMaster_EveryReadFailsOrIsMarked(t *testing.T) {
 		"/versions": "it sets CheckedOnly", "/uploads": "it sets CheckedOnly", "/uploads/{id}": "it sets CheckedOnly",
 		"/lifecycle": "the gateway sets CheckedOnly", "/cluster/status": "its body has the state no_master",
 		"/releases": "it sets CheckedOnly", "/releases/diff": "it sets CheckedOnly",
+		"/releases/staging": "it sets CheckedOnly",
 	}
 	arguments := strings.NewReplacer("{path:*}", "a", "workers/{id}", "workers/n-2", "tiers/{id}", "tiers/1",
 		"{id}", "4", "/explain", "/explain?path=/a")

@@ -155,7 +155,7 @@ func (s Service) Stage(ctx context.Context, dir string) (string, error) {
 // Stagings returns the paths of the tenant's staging areas, in byte order.
 func (s Service) Stagings(ctx context.Context) (areas []string, _ error) {
 	for after, more := "", true; more; more = after != "" {
-		page, err := s.list(ctx, &messages.List{Of: messages.List_STAGINGS, After: after})
+		page, err := s.list(ctx, &messages.List{Of: messages.List_STAGINGS, After: after, Limit: model.MaxListLimit})
 		if err != nil {
 			return nil, err
 		}

@@ -274,7 +274,10 @@ func (w *contract) backup() []string {
 
 // release publishes the release of the examples, and makes it current.
 func (w *contract) release() []string {
-	w.must("PUT", "/files/models/llm/weights.bin", "hello")
+	const weights = "/files/models/llm/weights.bin"
+	if status, _ := w.do("GET", weights, ""); status == http.StatusNotFound { // a second upload would be other content
+		w.must("PUT", weights, "hello")
+	}
 	w.must("POST", "/releases", `{"directory":"/models/llm","name":"step-900"}`)
 	w.must("POST", "/releases/activate", `{"directory":"/models/llm","name":"step-900"}`)
 	return nil
