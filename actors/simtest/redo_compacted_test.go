@@ -89,8 +89,8 @@ func TestStory_WhatCompactionMovedInALostPartOfTheLogIsReadableAgain(t *testing.
 	}
 }
 
-// unreadable reads files as a client does, and returns those that cannot be read.
-func (p *probe) unreadable(client *edge.Client, files map[string]string) (out []string) {
+// unreadable reads files as a client does, and returns the first that cannot be read, or "".
+func (p *probe) unreadable(client *edge.Client, files map[string]string) string {
 	p.t.Helper()
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		file, err := client.Stat(p.t.Context(), clientTenant, path, true)
@@ -98,8 +98,7 @@ func (p *probe) unreadable(client *edge.Client, files map[string]string) (out []
 		var content []byte
 		for _, e := range file.Row.Extents {
 			if content, err = client.ReadExtent(p.t.Context(), e, 0, e.BodyBytes, content); err != nil {
-				out = append(out, path)
-				break
+				return path
 			}
 		}
 		if err == nil {
@@ -107,5 +106,5 @@ func (p *probe) unreadable(client *edge.Client, files map[string]string) (out []
 			assert.Equal(p.t, files[path], value, path)
 		}
 	}
-	return out
+	return ""
 }
