@@ -139,3 +139,13 @@ func TestLinkRelease_APeerCannotGiveAReleaseASecondName(t *testing.T) {
 	x.Name = "two"
 	b.announce(x)
 }
+
+func TestLinkRelease_ADeletionThatRaisesTheFloorRequestsAWalk(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	a.published("one", 20)
+	a.published("two", 30)
+	a.mustDo(changeRelease(messages.ChangeRelease_DELETE, llm, "two"))
+	shipReleases(a, b)
+	assert.Empty(t, b.latest())
+	assert.EqualValues(t, 1, b.fresh(0).Link.Terms.Settings.Compares, "the files of the older release would stay")
+}

@@ -184,6 +184,9 @@ func (c *State) receiveDeletedRelease(e core.Entry, l *End, in *messages.LinkEnt
 	case in.Stamp.WasCurrent && in.Stamp.Activation != nil && order >= 0:
 		c.SetRow(l.floorKey(dir), in.Stamp.Activation)
 		c.SetCurrent(e, tenant, dir, "")
+		if order > 0 { // an older release may have arrived since the sender's walk
+			c.requestWalk(l)
+		}
 	case newer && endsCurrent && floor != nil: // the other cluster did not know that it was current
 		c.noteDeletedRelease(e, l, in.Path, in.Stamp, true)
 	}

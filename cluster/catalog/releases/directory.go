@@ -29,14 +29,14 @@ func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages
 	more, limit := quota.Usage{}, c.Work().Bytes+model.MaxAtomicFiles*atomicRowBytes
 	for i, f := range files {
 		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
-		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
-			return refusal.New("bad_path")
-		}
 		if len(moves[i].To) > model.MaxStoredPathBytes {
 			return refusal.New("long_path", "path", moves[i].From)
 		}
 		if refused := c.CheckStagingOpen(m.Tenant, moves[i].To); refused != nil {
 			return refused
+		}
+		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
+			return refusal.New("bad_path")
 		}
 		targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
 		more = more.Plus(c.ChargeForMove(moves[i], f.Row, targets[i]))

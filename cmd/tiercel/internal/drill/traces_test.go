@@ -156,6 +156,8 @@ func TestTraces_ANodeSamplesS3RequestsToo(t *testing.T) {
 	client, name := s3Client(addresses[0]), new("models")
 	_, err := client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: name})
 	require.NoError(t, err)
+	_, err = client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: name, Key: name})
+	require.NoError(t, err)
 	_, err = client.DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: name, Key: name})
 	require.NoError(t, err)
 	r.await(t, 0, "PUT s3 > gateway Put > master Commit > log Propose", "DELETE s3")
