@@ -23,6 +23,9 @@ import (
 
 // Server answers HTTP for one node. Make one with New.
 type Server struct {
+	// Windows limits the receive windows of uploads. It may be nil. Set it before Serve.
+	Windows *connection.Windows
+
 	pacer connection.Pacer
 	env   *request.Env
 	http  *fasthttp.Server
@@ -109,7 +112,7 @@ func (s *Server) serve(name string, own *connection.Listener, server *fasthttp.S
 	}
 	s.listeners, s.servers = append(s.listeners, own), append(s.servers, server)
 	s.mu.Unlock()
-	own.Pacer = &s.pacer
+	own.Pacer, own.Windows = &s.pacer, s.Windows
 	go own.Recheck(s.env.Base)
 	if err := server.Serve(own.Secured(s.badRequest)); err != nil {
 		return fmt.Errorf("serve %s on %s: %w", name, own.Addr(), err)

@@ -54,6 +54,7 @@ type Conn struct {
 
 	downloading atomic.Bool // the current response has reached downloadBytes
 	tracked     atomic.Bool // by the Pacer
+	inflow      inflow
 
 	Meter meters.Meter
 }
@@ -137,6 +138,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		c.armed = true
 		n, err := c.Conn.Read(p)
 		c.received(n, err)
+		c.owner.Windows.received(c.Conn, &c.inflow, n)
 		// Bytes of this read are not parsed yet, and may be a large piece.
 		framing := c.in.bytes-c.Taken > framingBytes+framingPerTaken*c.Taken
 		c.in.add(n, time.Since(start))

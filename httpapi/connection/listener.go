@@ -22,10 +22,11 @@ import (
 // there is none, the new connection gets a normal API error.
 type Listener struct {
 	net.Listener
-	Pacer  *Pacer // nil: downloads are not paced; set before Accept
-	limits *backend.Config
-	met    *meters.Metrics
-	refuse func() []byte // a whole HTTP response
+	Pacer   *Pacer   // nil: downloads are not paced; set before Accept
+	Windows *Windows // nil: receive windows are left to the kernel; set before Accept
+	limits  *backend.Config
+	met     *meters.Metrics
+	refuse  func() []byte // a whole HTTP response
 
 	refusing chan struct{} // bounds the refusals being sent
 	done     chan struct{}

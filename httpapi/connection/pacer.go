@@ -1,9 +1,7 @@
 package connection
 
 import (
-	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,9 +20,7 @@ type Pacer struct {
 
 	limit atomic.Int64 // bytes per second; 0: none
 
-	mu      sync.Mutex
-	added   []*download // since the last sample
-	running bool
+	sampled sampled[*download]
 }
 
 // download is a connection that a Pacer tracks.
@@ -57,19 +53,7 @@ func (p *Pacer) track(c *Conn) {
 	}
 	d := &download{conn: c, delivered: sendStateOf(c.Conn).delivered}
 	d.setLimit(p.limit.Load())
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.added = append(p.added, d)
-	if !p.running {
-		p.running = true
-		go p.run()
-	}
-}
-
-func onSameHost(c *Conn) bool {
-	local, _ := c.LocalAddr().(*net.TCPAddr)
-	remote, _ := c.RemoteAddr().(*net.TCPAddr)
-	return local == nil || remote == nil || remote.IP.IsLoopback() || remote.IP.Equal(local.IP)
+	p.sampled.add(d, p.run)
 }
 
 // run adjusts the limit until no download is left.
@@ -77,9 +61,9 @@ func (p *Pacer) run() {
 	var rule pace.Downloads
 	var lastLag time.Duration
 	last, lastSent := time.Now(), p.PeerBytes()
-	for downloads := p.adopt(nil); len(downloads) > 0; downloads = p.adopt(downloads) {
+	for downloads := p.sampled.adopt(nil); len(downloads) > 0; downloads = p.sampled.adopt(downloads) {
 		time.Sleep(pace.SampleEvery)
-		downloads = p.adopt(downloads)
+		downloads = p.sampled.adopt(downloads)
 		now, sent := time.Now(), p.PeerBytes()
 		egress := pace.Egress{PeerRate: float64(sent-lastSent) / now.Sub(last).Seconds()}
 		var bytes float64
@@ -97,15 +81,6 @@ func (p *Pacer) run() {
 			d.setLimit(int64(rule.Limit))
 		}
 	}
-}
-
-// adopt appends the new downloads. If the result is empty, run must return.
-func (p *Pacer) adopt(downloads []*download) []*download {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	downloads, p.added = append(downloads, p.added...), nil
-	p.running = len(downloads) > 0
-	return downloads
 }
 
 // sample returns the bytes delivered since the last call, and counts an active download in egress. It lifts the limit

@@ -1,9 +1,11 @@
 package connection
 
 import (
+	"cmp"
 	"math"
 	"net"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -44,6 +46,26 @@ func limitRate(c net.Conn, bytesPerSecond int64) {
 	withSocket(c, func(fd int) {
 		// Some sandboxes lack the option. Connections then share the link as TCP does.
 		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MAX_PACING_RATE, int(bytesPerSecond))
+	})
+}
+
+// receiveStateOf returns the zero value if c is closed.
+func receiveStateOf(c net.Conn) (s receiveState) {
+	withSocket(c, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			s.bytes, s.segmentBytes = info.Bytes_received, int(info.Advmss)
+			s.roundTrip = time.Duration(info.Min_rtt) * time.Microsecond
+		}
+	})
+	return s
+}
+
+// limitWindow limits the bytes in flight to c, but not its receive buffer. 0 lifts the limit.
+func limitWindow(c net.Conn, bytes int) {
+	const maxWindow = 1 << 30 // RFC 7323
+	withSocket(c, func(fd int) {
+		// Some sandboxes lack the option. Queues are then as long as TCP makes them.
+		_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, min(cmp.Or(bytes, maxWindow), maxWindow))
 	})
 }
 

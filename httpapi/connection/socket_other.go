@@ -10,3 +10,7 @@ func queued(net.Conn) int { return noProgress }
 // Downloads are paced only on Linux.
 func sendStateOf(net.Conn) sendState { return sendState{} }
 func limitRate(net.Conn, int64)      {}
+
+// Receive windows are limited only on Linux.
+func receiveStateOf(net.Conn) receiveState { return receiveState{} }
+func limitWindow(net.Conn, int)            {}

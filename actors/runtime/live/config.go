@@ -65,6 +65,8 @@ type Config struct {
 	// Insecure allows plain TCP on an address that is not loopback, where every
 	// host that can connect is trusted like a node of the cluster.
 	Insecure bool
+	// WrapAccepted wraps each incoming TCP connection, below TLS. It may be nil.
+	WrapAccepted func(net.Conn) net.Conn
 
 	// Metrics gets the metrics that actors record. It may be nil.
 	Metrics prometheus.Registerer

@@ -85,7 +85,8 @@ func (n *Node) serverOptions() []grpc.ServerOption {
 	if n.config.TLS != nil {
 		secret = currentTLS{n.config.TLS}
 	}
-	return append(options, grpc.Creds(&strayHTTP{TransportCredentials: secret, use: n.config.HTTP}))
+	secret = &strayHTTP{TransportCredentials: secret, use: n.config.HTTP, wrap: n.config.WrapAccepted}
+	return append(options, grpc.Creds(secret))
 }
 
 // refuseUnary implements grpc.UnaryServerInterceptor: protoactor answers its

@@ -16,7 +16,8 @@ import (
 // of HTTP/2 and retry.
 type strayHTTP struct {
 	credentials.TransportCredentials
-	use string // URL for clients; empty: not known
+	use  string                  // URL for clients; empty: not known
+	wrap func(net.Conn) net.Conn // Config.WrapAccepted
 }
 
 // Limits on the time and the bytes spent draining a stray client's request.
@@ -29,7 +30,11 @@ var errStray = errors.New("the connection is of a client, not of a node")
 
 // ServerHandshake implements credentials.TransportCredentials.
 func (s *strayHTTP) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	peeked := &peekedConn{Conn: raw, r: bufio.NewReaderSize(raw, 4<<10)}
+	conn := raw
+	if s.wrap != nil {
+		conn = s.wrap(raw)
+	}
+	peeked := &peekedConn{Conn: conn, r: bufio.NewReaderSize(conn, 4<<10)}
 	// A node always sends at least four bytes first, with or without TLS.
 	if begin, err := peeked.r.Peek(4); err == nil && strayMethods[string(begin)] {
 		s.answer(raw)
@@ -40,7 +45,7 @@ func (s *strayHTTP) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInf
 
 // Clone implements credentials.TransportCredentials.
 func (s *strayHTTP) Clone() credentials.TransportCredentials {
-	return &strayHTTP{TransportCredentials: s.TransportCredentials.Clone(), use: s.use}
+	return &strayHTTP{TransportCredentials: s.TransportCredentials.Clone(), use: s.use, wrap: s.wrap}
 }
 
 // strayMethods are the first four bytes of the requests that clients send.

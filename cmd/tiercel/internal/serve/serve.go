@@ -23,6 +23,7 @@ import (
 	"tiercel/cluster/model"
 	"tiercel/cmd/tiercel/internal/config"
 	"tiercel/httpapi"
+	"tiercel/httpapi/connection"
 	"tiercel/internal/edge"
 	"tiercel/internal/version"
 	"tiercel/messages"
@@ -120,6 +121,7 @@ type serving struct {
 	listener net.Listener
 	s3       net.Listener // nil: off
 	http     *httpapi.Server
+	windows  connection.Windows
 	halted   chan error
 	state    atomic.Pointer[readiness]
 	ready    chan struct{}
@@ -180,7 +182,7 @@ func (s *serving) open(ctx context.Context) error {
 		TLS: s.secrets.certs.Nodes(), Insecure: s.cfg.Insecure, OnHalt: func(reason error) {
 			s.halted <- reason
 		},
-		Metrics: s.registry, Tracer: s.tracer,
+		Metrics: s.registry, Tracer: s.tracer, WrapAccepted: s.windows.Manage,
 	})
 	if err != nil {
 		return err
@@ -203,6 +205,7 @@ func (s *serving) open(ctx context.Context) error {
 		Tracer: s.tracer, Node: s, NodeID: string(id.NodeID), PeerBytes: s.peerBytes, ExpectPut: s.client.ExpectPut,
 		Overloaded: s.client.Overloaded,
 	}), s.client)
+	s.http.Windows = &s.windows
 	_, err = actors.Start(s.node, s.data, s.options())
 	return err
 }

@@ -1,0 +1,112 @@
+package connection
+
+import (
+	"cmp"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"tiercel/cluster/pace"
+)
+
+const (
+	// inflowBytes is how much a connection reads before its window is managed.
+	inflowBytes = 64 << 10
+	// A connection is released after idleSamples in a row with less than trickleBytes.
+	idleSamples  = int(time.Second / pace.WindowsEvery)
+	trickleBytes = 1 << 10
+)
+
+// Windows applies pace.Windows to the connections on which a node receives content, from clients and from other nodes.
+// The zero value is ready for use. It has a goroutine only while content arrives.
+type Windows struct{ sampled sampled[*inflow] }
+
+// inflow is the receiving side of a connection.
+type inflow struct {
+	read    atomic.Int64 // bytes since it was last released
+	tracked atomic.Bool
+
+	// Owned by Windows.run while the connection is tracked.
+	conn  net.Conn
+	host  string
+	state receiveState
+	idle  int // samples
+	limit int
+}
+
+// receiveState is what the kernel knows about the receiving side of a socket.
+type receiveState struct {
+	bytes        uint64
+	segmentBytes int
+	roundTrip    time.Duration // the lowest
+}
+
+// Manage returns c with a managed receive window. It is for connections that do not come from a Listener.
+func (w *Windows) Manage(c net.Conn) net.Conn { return &managedConn{Conn: c, windows: w} }
+
+type managedConn struct {
+	net.Conn
+	windows *Windows
+	inflow  inflow
+}
+
+func (c *managedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.windows.received(c.Conn, &c.inflow, n)
+	return n, err
+}
+
+// received counts a read, and tracks the connection unless its peer is on this host. w may be nil.
+func (w *Windows) received(c net.Conn, f *inflow, bytes int) {
+	if w == nil || f.read.Add(int64(bytes)) < inflowBytes || f.tracked.Swap(true) || onSameHost(c) {
+		return
+	}
+	f.conn, f.state, f.idle = c, receiveStateOf(c), 0
+	f.host, _, _ = net.SplitHostPort(c.RemoteAddr().String()) // it is a TCP address
+	w.sampled.add(f, w.run)
+}
+
+// run adjusts the windows until no content arrives.
+func (w *Windows) run() {
+	var rule pace.Windows
+	last := time.Now()
+	for flows := w.sampled.adopt(nil); len(flows) > 0; flows = w.sampled.adopt(flows) {
+		time.Sleep(pace.WindowsEvery)
+		now := time.Now()
+		flows, last = adjustWindows(&rule, w.sampled.adopt(flows), now.Sub(last)), now
+	}
+}
+
+// adjustWindows takes one sample and sets the windows. It returns the connections that are still active.
+func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) []*inflow {
+	rates := make([]float64, len(flows))
+	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
+	for i, f := range flows {
+		s := cmp.Or(receiveStateOf(f.conn), f.state)
+		if f.idle++; s.bytes-f.state.bytes >= trickleBytes {
+			f.idle = 0
+		}
+		rates[i], f.state = float64(s.bytes-f.state.bytes)/elapsed.Seconds(), s
+		roundTrips[f.host] = min(s.roundTrip, cmp.Or(roundTrips[f.host], s.roundTrip))
+	}
+	*rule = rule.Next(rates)
+	return slices.DeleteFunc(flows, func(f *inflow) bool {
+		if f.idle < idleSamples {
+			f.setLimit(rule.Limit(roundTrips[f.host], f.state.segmentBytes))
+			return false
+		}
+		f.setLimit(0)
+		f.read.Store(0)
+		f.tracked.Store(false)
+		return true
+	})
+}
+
+// setLimit also repeats an unchanged limit, because the kernel overwrites it when it enlarges the receive buffer.
+func (f *inflow) setLimit(limit int) {
+	if limit != 0 || f.limit != 0 {
+		f.limit = limit
+		limitWindow(f.conn, limit)
+	}
+}
