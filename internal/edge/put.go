@@ -158,6 +158,9 @@ func (p *putting) read(ctx context.Context) (err error) {
 		p.buf.data = p.buf.data[:at+n]
 		p.crc = crc32.Update(p.crc, castagnoli, p.buf.data[at:])
 		p.size += int64(n)
+		if p.turns != nil {
+			p.turns.Received(n)
+		}
 		if p.req.IdempotencyKey != "" {
 			_, _ = p.fingerprint.Write(p.buf.data[at:]) // it never fails
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"tiercel/cluster/model"
@@ -15,6 +16,7 @@ type Backlog struct {
 
 	mu     sync.Mutex
 	queues map[string]*queue // by owner; each has an upload
+	pace   storePace
 }
 
 // New returns an empty backlog. If ready keeps reporting false, uploads stop waiting, so they get the node's error.
@@ -34,9 +36,10 @@ type Upload struct {
 	part    int64      // bytes that it waits for, or was granted
 	outcome chan error // of the current wait
 
-	reading    int64       // its share of queue.reading
-	lease      *time.Timer // ends reading
-	leaseBytes int64       // that its client can send within readLease
+	reading    int64        // its share of queue.reading
+	lease      *time.Timer  // ends reading
+	leaseBytes int64        // that its client can send within readLease
+	received   atomic.Int64 // bytes during the lease
 }
 
 // left returns the bytes that are still to be sent. A body of unknown length is assumed to be half done.
@@ -131,6 +134,9 @@ func (u *Upload) Await(ctx context.Context, bytes int64) (int64, error) {
 	}
 }
 
+// Received counts bytes that the client has sent.
+func (u *Upload) Received(bytes int) { u.received.Add(int64(bytes)) }
+
 // Send records that a part was read and is being stored. Any goroutine calls done when the part has its outcome.
 func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	u.backlog.mu.Lock() // without change: the upload competes for the room that this frees
@@ -139,12 +145,14 @@ func (u *Upload) Send(bytes int64) (done func(stored bool)) {
 	u.leaseBytes = min(maxLeaseBytes, bytes*int64(readLease)/int64(time.Since(u.since)+1))
 	u.sent += bytes
 	u.queue.storing += bytes
+	u.backlog.pace.begin(time.Now())
 	return func(stored bool) {
 		u.change(func(now time.Time) {
 			u.queue.storing -= bytes
 			if stored {
 				u.queue.drain(now, bytes)
 			}
+			u.backlog.pace.end(now, bytes)
 		})
 	}
 }
@@ -215,9 +223,14 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 		u.admittedAt, q.admittedAt = now, now
 	}
 	q.reading += u.reading
+	u.received.Store(0)
 	u.lease = time.AfterFunc(readLease, func() {
 		u.change(func(now time.Time) {
-			if u.sent != sent {
+			if u.sent != sent || u.reading == 0 {
+				return
+			}
+			if bytes := u.received.Swap(0); bytes*maxRenewals >= u.part && u.backlog.pace.keptUp(bytes) {
+				u.lease.Reset(readLease)
 				return
 			}
 			if sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients

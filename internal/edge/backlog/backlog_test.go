@@ -63,7 +63,10 @@ func (n *node) put(c client) (completed bool) {
 	for left := c.size; left > 0; {
 		idleDeadline := time.Now().Add(cmp.Or(c.idleTimeout, time.Hour))
 		bytes, err := u.Await(n.ctx, min(left, 2*mib))
-		n.elapse(cmp.Or(c.mibTime, mibTime/2) * time.Duration(bytes) / mib)
+		for range bytes / packetBytes {
+			n.elapse(cmp.Or(c.mibTime, mibTime/2) * packetBytes / mib)
+			u.Received(packetBytes)
+		}
 		if cmp.Or(err, n.ctx.Err()) != nil || time.Now().After(deadline) || time.Now().After(idleDeadline) {
 			return false
 		}

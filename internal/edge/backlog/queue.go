@@ -54,9 +54,9 @@ func (q *queue) next(now time.Time, window int64) *Upload {
 		fresh, freshSince = q.fresh[len(q.fresh)-1], q.admittedAt
 	case len(q.fresh) > 0:
 		fresh, freshSince = q.fresh[0], q.fresh[0].since
-	}
-	if fresh != nil && now.Sub(freshSince) >= overdueAfter {
-		return fresh
+		if now.Sub(freshSince) >= overdueAfter {
+			return fresh
+		}
 	}
 	for _, u := range q.started {
 		if u.left() <= finishWindows*window && (finishing == nil || u.admittedAt.Before(finishing.admittedAt)) {
@@ -70,4 +70,29 @@ func (q *queue) next(now time.Time, window int64) *Upload {
 		return q.started[0]
 	}
 	return fresh
+}
+
+// storePace measures how fast a node stores parts while it has any. A full link slows that as much as it slows the
+// clients, so it tells a full link from a slow client.
+type storePace struct {
+	parts          int       // being stored
+	since          time.Time // the last one ended, or the first one began
+	bytes, seconds float64   // of the recent parts
+}
+
+func (p *storePace) begin(now time.Time) {
+	if p.parts++; p.parts == 1 {
+		p.since = now
+	}
+}
+
+func (p *storePace) end(now time.Time, bytes int64) {
+	const keep = 0.75
+	p.bytes, p.seconds = keep*p.bytes+float64(bytes), keep*p.seconds+now.Sub(p.since).Seconds()
+	p.parts, p.since = p.parts-1, now
+}
+
+// keptUp reports whether a client that sent these bytes within readLease is about as fast as the node stores.
+func (p *storePace) keptUp(bytes int64) bool {
+	return float64(bytes)*p.seconds*slowFactor >= p.bytes*readLease.Seconds()
 }

@@ -1,0 +1,86 @@
+package backlog
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// sharedLink is the incoming link of one of three equal nodes, which TCP divides by connection. Each part crosses it
+// once from its client. Two more crossings stand for the parts of the other nodes.
+type sharedLink struct {
+	*node
+	rate  int64 // bytes per second
+	lanes [2]chan struct{}
+}
+
+const (
+	packetBytes = 64 << 10
+	socketBytes = 2 * packetBytes // arrive even if an upload is not read
+)
+
+func (l *sharedLink) carry(bytes int64, arrived func(int)) {
+	for ; bytes > 0 && l.ctx.Err() == nil; bytes -= packetBytes {
+		l.link <- struct{}{}
+		l.elapse(time.Duration(packetBytes * int64(time.Second) / l.rate))
+		<-l.link
+		arrived(packetBytes)
+	}
+}
+
+func (l *sharedLink) put(size int64, patience time.Duration) (completed bool) {
+	deadline, u := time.Now().Add(patience), l.Open("", size)
+	defer func() { u.Close(completed) }()
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	parts.Go(func() { l.carry(socketBytes, func(int) {}) })
+	for left := size; left > 0; {
+		bytes, err := u.Await(l.ctx, min(left, 8*mib))
+		if err != nil || time.Now().After(deadline) {
+			return false
+		}
+		l.carry(bytes, u.Received)
+		left -= bytes
+		done := u.Send(bytes)
+		parts.Go(func() {
+			var copies sync.WaitGroup
+			for _, lane := range l.lanes {
+				copies.Go(func() { lane <- struct{}{}; l.carry(bytes, func(int) {}); <-lane })
+			}
+			copies.Wait()
+			done(true)
+		})
+	}
+	parts.Wait()
+	return time.Now().Before(deadline)
+}
+
+// On a full link, uploads slow each other. If that made them count as slow clients, ever more would be admitted.
+func TestGoodputLevelsOffOnALinkThatClientsShareWithReplication(t *testing.T) {
+	const files = 40 // that the link can carry during the test
+	for _, megabits := range []int64{10, 20, 40, 100} {
+		for _, size := range []int64{4 * mib, 8 * mib, 16 * mib} {
+			t.Run(fmt.Sprintf("%d Mbit, %d MiB", megabits, size/mib), func(t *testing.T) {
+				onNode(t, func(t *testing.T, n *node) {
+					l := &sharedLink{n, megabits * 1e6 / 8,
+						[2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
+					fileTime := time.Duration(3 * size * int64(time.Second) / l.rate)
+					var completed atomic.Int64
+					for range 10 * files {
+						n.Go(func() {
+							if l.put(size, max(4*fileTime, 20*time.Second)) {
+								completed.Add(1)
+							}
+						})
+						n.elapse(fileTime / 10)
+					}
+					assert.GreaterOrEqual(t, completed.Load(), int64(files*8/10))
+				})
+			})
+		}
+	}
+}
