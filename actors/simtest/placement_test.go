@@ -108,7 +108,6 @@ func TestStory_CriticalFilesHaveAllCopiesAsSoonAsThereAreWorkers(t *testing.T) {
 			p.story.world.Run(time.Duration(seed) * 100 * time.Millisecond)
 		}
 		p.present(4)
-		p.story.world.Run(2 * time.Second)
 		r := p.put("/models/after", "after", nil)
 		require.Nil(t, r.Error)
 		assert.Len(t, members(r), 3, "seed %d", seed)

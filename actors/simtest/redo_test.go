@@ -313,7 +313,7 @@ func TestStory_WhatWasDeletedMakesRoomForWhatIsStoredAgain(t *testing.T) {
 func TestStory_TwoNodesMakeTheSameChangesAgain(t *testing.T) {
 	for number := range uint64(2) {
 		p := newProbeOf(t, Params{Seed: 1230 + number, Nodes: 5, Still: true})
-		p.story.world.Run(2 * time.Second) // in its first second, the cluster stores single copies
+		p.story.world.Run(2 * time.Second) // the first master hands over, and the story needs one that stays
 		master := p.story.master()
 		p.host = master
 		files := p.putMany("before", 8)

@@ -6,6 +6,7 @@ import (
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/placement"
+	"tiercel/cluster/tier"
 	"tiercel/messages"
 )
 
@@ -35,8 +36,8 @@ func (c *Coordinator) choose(
 	if i, ok := placement.Together(open, batch, item.Avoid); ok {
 		return i, true
 	}
-	tier := model.Tier(item.Tier)
-	if g := c.gathers[tier]; item.LargeFrom == "" && now.Sub(g.since) < placement.GatherFor {
+	t := model.Tier(item.Tier)
+	if g := c.gathers[t]; item.LargeFrom == "" && now.Sub(g.since) < placement.GatherFor {
 		if i, ok := placement.Gather(open, g.volume, int64(item.Bytes), item.Avoid); ok {
 			return i, true
 		}
@@ -50,7 +51,7 @@ func (c *Coordinator) choose(
 		i, ok = placement.Choose(open, nil)
 	}
 	if ok && item.LargeFrom == "" {
-		c.gathers[tier] = gathering{open[i].Volume, now}
+		c.gathers[t] = gathering{open[i].Volume, now}
 	}
 	return i, ok
 }
@@ -86,10 +87,13 @@ const (
 // awaitCopies reports whether a critical write should wait, because a volume with more copies will soon replace this
 // one.
 func (c *Coordinator) awaitCopies(now time.Time, volume uint64) bool {
-	if !c.grants[volume].replacementPending {
+	copies := len(c.grants[volume].replicas)
+	mayGrow := len(c.joined) > 0 &&
+		copies < tier.Wanted(c.Cluster.GetTiers(), model.TierCritical, int(c.Cluster.GetReplicationFactor()))
+	if !mayGrow && !c.grants[volume].replacementPending {
 		return false
 	}
-	if copies := len(c.grants[volume].replicas); copies > c.awaitedFrom || now.Sub(c.awaited) >= copiesRest {
+	if copies > c.awaitedFrom || now.Sub(c.awaited) >= copiesRest {
 		c.awaited, c.awaitedFrom = now, copies
 	}
 	return now.Sub(c.awaited) < copiesTimeout

@@ -22,6 +22,7 @@ type proposal struct {
 	write  write
 	held   bool // its outcome waits for the standby
 	waits  waits
+	worker string                                          // that it registers
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
 	then   func(*runtime.Context, *messages.CommitOutcome) // of a command of the master, instead of to
@@ -56,7 +57,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.next++
 		c.proposals[c.next] = &proposal{
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
-			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil,
+			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)
@@ -152,6 +153,9 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 			c.repeats.applied, c.repeats.activeAt = o.Proposal, now
 		}
 		c.applyQuotaOutcome(p, o)
+		if p.worker != "" && !o.Dropped && o.Result.GetCode() == "" && !slices.Contains(c.Nodes, p.worker) {
+			c.joined[p.worker] = now
+		}
 		if p.frees && o.Result.GetCode() == "" && !o.Result.GetCreated() {
 			c.freedAt = max(c.freedAt, o.Index)
 		}

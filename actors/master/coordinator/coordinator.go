@@ -59,6 +59,7 @@ type Coordinator struct {
 	grants        map[uint64]grant      // by volume
 	awaited       time.Time             // when critical writes began to wait for a volume with more copies
 	awaitedFrom   int                   // copies that the volumes had then
+	joined        map[string]time.Time  // new workers that no round has reached yet
 	short         map[model.Tier]string // why a tier has too few usable volumes
 	ready         bool
 	reason        string // why it is not ready
@@ -101,7 +102,7 @@ func New(cfg Config) *Coordinator {
 		gathers: make(map[model.Tier]gathering), grants: make(map[uint64]grant),
 		routes: make(map[route][]uint64), unrouted: make(map[route]time.Time),
 		fullSince: make(map[writeClass]time.Time), quotas: quotas{ledger: quota.NewLedger()},
-		network: network.NewMap(),
+		network: network.NewMap(), joined: make(map[string]time.Time),
 	}
 	keeper := volumes.Config{Term: cfg.Term, PerTier: cfg.VolumesOpen, ReconcileTick: cfg.ReconcileTick}
 	c.volumes = volumes.New(keeper, c.View, c)

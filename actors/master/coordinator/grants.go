@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"maps"
 	"slices"
+	"time"
 
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
@@ -129,4 +131,9 @@ func (c *Coordinator) Withdraw(volume uint64) {
 }
 
 // RoundEnded rechecks after each round whether this master can serve.
-func (c *Coordinator) RoundEnded(ctx *runtime.Context) { c.updateReady(ctx) }
+func (c *Coordinator) RoundEnded(ctx *runtime.Context) {
+	maps.DeleteFunc(c.joined, func(node string, at time.Time) bool {
+		return c.volumes.Newest.Reached[node].GetReport() != nil || ctx.Now().Sub(at) >= copiesTimeout
+	})
+	c.updateReady(ctx)
+}
