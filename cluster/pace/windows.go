@@ -13,8 +13,12 @@ const (
 	minSegments = 8
 	// Below fullShare of the peak rate, the windows may be what limits the rate. They then double with each sample, and
 	// are lifted after lifted doublings.
-	fullShare = 0.7
+	fullShare = 0.8
 	lifted    = 4
+	// If the rate falls within trialSamples of a halving, other traffic may keep a queue. The pause before the next
+	// halving then grows, up to maxPauseSamples.
+	trialSamples    = 8
+	maxPauseSamples = int(5 * time.Second / WindowsEvery)
 	// remeasureSamples is how long the peak rate stays valid.
 	remeasureSamples = int(time.Minute / WindowsEvery)
 )
@@ -23,10 +27,12 @@ const (
 // measured (decision 61). More bytes in flight would only wait in a queue, ahead of small requests. The zero value has
 // no limit.
 type Windows struct {
-	rate, peak  float64 // bytes per second of all connections: smoothed; the highest of that
-	connections float64 // weighted by their rates
-	narrowed    int     // halvings of the windows; 0: no limit
-	samples     int
+	rate, peak      float64 // bytes per second of all connections: smoothed; the highest of that
+	connections     float64 // weighted by their rates
+	narrowed        int     // halvings of the windows; 0: no limit
+	samples         int
+	narrowedAt      int // the sample of the last halving; 0 after a doubling
+	pause, resumeAt int // samples without a halving; the first one after that
 }
 
 // Next returns the state after a sample, which has the bytes per second that each connection received.
@@ -38,18 +44,27 @@ func (w Windows) Next(rates []float64) Windows {
 	switch w.samples++; {
 	case w.samples > remeasureSamples:
 		return Windows{}
-	case w.peak == 0:
-		w.rate = total / 2 // the first sample may include the burst of a traffic shaper
+	case w.samples == 1: // it may include the burst of a traffic shaper
+		return w
+	case w.samples == 2:
+		w.rate = total
 	}
 	w.rate += (total - w.rate) / 4
 	w.peak = max(w.peak, w.rate)
 	if total > 0 {
 		w.connections = total * total / squares
 	}
-	if w.rate > fullShare*w.peak {
-		w.narrowed = min(w.narrowed+1, lifted)
-	} else {
-		w.narrowed = max(w.narrowed-1, 0)
+	onTrial := w.narrowedAt > 0 && w.samples-w.narrowedAt <= trialSamples
+	switch full := fullShare * w.peak; {
+	case max(w.rate, total) <= full:
+		if onTrial {
+			w.pause = min(2*w.pause+1, maxPauseSamples)
+		}
+		w.narrowed, w.narrowedAt, w.resumeAt = max(w.narrowed-1, 0), 0, w.samples+w.pause
+	case w.narrowed < lifted && total > full && w.samples >= w.resumeAt:
+		w.narrowed, w.narrowedAt = w.narrowed+1, w.samples
+	case w.narrowed == lifted && !onTrial:
+		w.pause = 0
 	}
 	return w
 }

@@ -102,3 +102,38 @@ func TestPacer_CountsADownloadAndLiftsItsLimitAtTheNextResponse(t *testing.T) {
 	assert.Equal(t, unlimited, limit())
 	assert.Equal(t, 1, egress.Downloads)
 }
+
+func TestWindows_LimitAnActiveConnectionAndReleaseAnIdleOrClosedOne(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	client, err := net.Dial("tcp", ln.Addr().String())
+	require.NoError(t, err)
+	defer client.Close()
+	below, err := ln.Accept()
+	require.NoError(t, err)
+	window := func() (bytes int) {
+		withSocket(below, func(fd int) { bytes, _ = unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP) })
+		return bytes
+	}
+	var rule pace.Windows
+	f, block := &inflow{conn: below}, make([]byte, 2*trickleBytes)
+	sample := func() bool { return len(adjustWindows(&rule, []*inflow{f}, pace.WindowsEvery)) > 0 }
+	for range 2 * idleSamples {
+		for _, pair := range [][2]net.Conn{{client, below}, {below, client}} { // the echo measures the round trip
+			_, err = pair[0].Write(block)
+			require.NoError(t, err)
+			_, err = io.ReadFull(pair[1], block)
+			require.NoError(t, err)
+		}
+		require.True(t, sample())
+	}
+	assert.Equal(t, f.limit, window())
+	for range idleSamples - 1 {
+		require.True(t, sample())
+	}
+	assert.False(t, sample())
+	assert.Equal(t, 1<<30, window())
+	require.NoError(t, below.Close())
+	assert.False(t, sample())
+}
