@@ -23,6 +23,7 @@ type releaseBench struct {
 	rig
 	large, size           byteSize
 	files, shards, rounds int
+	many                  int
 	python, pythonPath    string
 
 	out io.Writer
@@ -36,6 +37,7 @@ func releasesCommand(ctx context.Context, w io.Writer, arguments []string) error
 	flags := b.flags("releases")
 	flags.Var(&b.large, "large", "size of the release whose publishing is compared with that of 1 MiB")
 	flags.IntVar(&b.files, "files", 10_000, "in the release of many files")
+	flags.IntVar(&b.many, "many", 0, "only measure how a publish of this many `files` delays another tenant")
 	flags.Var(&b.size, "size", "of the model that is loaded")
 	flags.IntVar(&b.shards, "shards", 8, "files of the model, and of the releases of 1 MiB and of --large")
 	flags.IntVar(&b.rounds, "rounds", 3, "of each measurement")
@@ -45,6 +47,9 @@ func releasesCommand(ctx context.Context, w io.Writer, arguments []string) error
 		return err
 	}
 	fmt.Fprintln(w, machine())
+	if b.many > 0 {
+		return b.withServer(b.publishingMany)
+	}
 	if err := b.withServer(b.publishing); err != nil {
 		return err
 	}
@@ -272,4 +277,45 @@ func verifyShards(dir string, shards int, shardBytes int64) error {
 		}
 	}
 	return nil
+}
+
+// publishingMany measures another tenant's PUTs before and during the publish of --many files.
+func (b *releaseBench) publishingMany(s *server) error {
+	const idleTime = 10 * time.Second
+	c := newConn(s.http, time.Hour)
+	defer c.close()
+	if err := stageBatches(c, 0, b.many, 100); err != nil {
+		return err
+	}
+	fmt.Fprint(b.out, "\n| PUTs of another tenant | seconds | p50 ms | p99 ms | slowest ms |\n|---|--:|--:|--:|--:|\n")
+	if err := b.putsDuring(s, "idle", func() error { time.Sleep(idleTime); return nil }); err != nil {
+		return err
+	}
+	return b.putsDuring(s, fmt.Sprintf("during a publish of %d files", b.many), func() error {
+		return publish(c, "/models/many", 0, b.many)
+	})
+}
+
+// putsDuring sends about a hundred PUTs of 4 KiB a second until work returns, and prints their latency.
+func (b *releaseBench) putsDuring(s *server, name string, work func() error) error {
+	c := newConn(s.http, time.Minute)
+	defer c.close()
+	done, began := make(chan error, 1), time.Now()
+	go func() { done <- work() }()
+	var puts loadgen.Histogram
+	for body := make([]byte, 4<<10); len(done) == 0; time.Sleep(10 * time.Millisecond) {
+		sent := time.Now()
+		a, err := c.do(request{
+			method: "PUT", path: fmt.Sprint(filesRoute, "/other/", sent.UnixNano()), header: "X-Tenant-ID: other\r\n",
+			body: body,
+		})
+		if code := failure(a, err, 201); code != "" {
+			return fmt.Errorf("PUT %s: %s", name, code)
+		}
+		puts.Record(time.Since(sent))
+	}
+	ms := func(q float64) float64 { return 1000 * puts.Quantile(q).Seconds() }
+	fmt.Fprintf(b.out, "| %s | %.0f | %.1f | %.1f | %.1f |\n", name, time.Since(began).Seconds(), ms(0.5), ms(0.99),
+		ms(1))
+	return <-done
 }
