@@ -12,6 +12,26 @@ const (
 	maxTestFunctionLines = 120 // tables of cases not counted
 )
 
+// maxPackageFiles does not count tests and generated files.
+const maxPackageFiles = 30
+
+// checkPackageSizes reports the first file beyond maxPackageFiles in each package.
+func checkPackageSizes(t *Tree) (found []Violation) {
+	counts := make(map[string]int)
+	for _, f := range t.files {
+		if f.generated || f.test {
+			continue
+		}
+		if counts[f.dir]++; counts[f.dir] == maxPackageFiles+1 {
+			found = append(found, Violation{
+				Path: f.path, Line: 1,
+				Text: fmt.Sprintf("its package has more than %d files; move a subject into a package", maxPackageFiles),
+			})
+		}
+	}
+	return found
+}
+
 // checkFileLengths reports files longer than maxFileLines.
 func checkFileLengths(t *Tree) []Violation {
 	var found []Violation

@@ -38,6 +38,7 @@ var rules = []rule{
 	{"map-order", checkMapOrder},
 	{"print", checkPrints},
 	{"file-length", checkFileLengths},
+	{"package-size", checkPackageSizes},
 	{"function-length", checkFunctionLengths},
 	{"width", checkWidths},
 	{"doc", checkDocs},

@@ -25,6 +25,14 @@ func (s sources) with() map[string]string {
 	return texts
 }
 
+func manyFiles(n int) sources {
+	files := sources{"store/a_test.go": "package x\n"}
+	for i := range n {
+		files[fmt.Sprintf("store/a%d.go", i)] = "package x\n"
+	}
+	return files
+}
+
 // body is a file of package x with some imports and one function.
 func body(imports, code string) string {
 	text := "package x\n"
@@ -175,6 +183,8 @@ func TestRules_CatchWhatTheyForbid(t *testing.T) {
 		{"long code in a table", sources{
 			"store/a_test.go": body("", "_ = []any{func() {\n"+strings.Repeat("\n", maxTestFunctionLines)+"}}"),
 		}, "store/a_test.go:2: function-length"},
+		{"a full package", manyFiles(maxPackageFiles - 1), ""},
+		{"a large package", manyFiles(maxPackageFiles), "store/doc.go:1: package-size"},
 		{"a package without a comment", sources{"store/doc.go": "package x\n"}, "store/doc.go:1: doc"},
 		{"a comment about something else", sources{"store/doc.go": "// Package y is a trial.\npackage x\n"},
 			"store/doc.go:1: doc"},
