@@ -148,7 +148,7 @@ sim-load:     SUITES := Load|Saturation
 sim-links:    SUITES := Link
 sim-space:    SUITES := Space
 sim-locks:    SUITES := Lock
-sim-releases: SUITES := Release
+sim-releases: SUITES := Release|SteppedRelease
 $(SIMS): SIM_TIMEOUT = 120m
 $(SIMS):
 	TIERCEL_SEED=$(SEED) TIERCEL_SEEDS=$(SEEDS) $(SIMULATE) -run '^Test($(SUITES))Seeds$$'

@@ -132,7 +132,7 @@ func (w *releaseSeed) usageProblem(c *rules.Catalog) string {
 	var least, most int64
 	contents, paths := map[*payload]bool{}, map[string]bool{}
 	for _, f := range storedRows(c) {
-		p, key := w.model.payloads[f.Row.Crc32C], fmt.Sprint(release.UserPath(f.Path), " ", f.Row.Crc32C)
+		p, key := w.model.payloads[payloadKey(f.Row)], fmt.Sprint(release.UserPath(f.Path), " ", payloadKey(f.Row))
 		if p != nil && !contents[p] {
 			least += int64(len(p.body))
 		}

@@ -107,7 +107,7 @@ func (c releaseClient) anyCondition() (ifCurrent *string, text string) {
 func (c releaseClient) contentOf(dir string, files []*messages.ListedFile) (content dirContent) {
 	for _, f := range files {
 		relative := strings.TrimPrefix(f.Path, dir)
-		i, p := slices.Index(releasePaths[:], relative), c.model.payloads[f.Row.Crc32C]
+		i, p := slices.Index(releasePaths[:], relative), c.model.payloads[payloadKey(f.Row)]
 		switch {
 		case i < 0 || p == nil || content[i] != nil:
 			c.a.violate("a listing of %s shows %s, which no client has stored there", dir, f.Path)
@@ -139,7 +139,11 @@ func (c releaseClient) listReleases() ([]*messages.Release, error) {
 
 // anyPayload returns new content that has not been written yet.
 func (c releaseClient) anyPayload() *payload {
-	p := c.newPayload(100 + c.world.Rand().IntN(8<<10))
+	size := 100 + c.world.Rand().IntN(8<<10)
+	if size%2 == 0 {
+		size = chunkBytes
+	}
+	p := c.newPayload(size)
 	p.writes = 0
 	return p
 }
@@ -161,7 +165,7 @@ func (c releaseClient) writePlain() error {
 	p := c.anyPayload()
 	p.writes++
 	o := c.begin(fmt.Sprintf("put %s=%08x", path, p.crc), "", func(s *dirState) []string { return s.write(i, p) })
-	_, err := c.n.putBytes(model.PutRequest{Path: path}, p.body)
+	_, err := c.n.putBytes(p.request(path), p.body)
 	return c.end(o, resultOK, err)
 }
 

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -163,7 +164,7 @@ func (s *dirState) get(ref string, file int) []string {
 		if r.files[file] == nil {
 			return []string{string(model.CodeNotFound)}
 		}
-		return []string{fmt.Sprintf("%s %08x", r.summary(), r.files[file].crc)}
+		return []string{fmt.Sprintf("%s %08x", r.summary(), crc32.ChecksumIEEE(r.files[file].body))}
 	})
 }
 

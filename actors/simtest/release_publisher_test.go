@@ -28,7 +28,7 @@ func (c releaseClient) stage(to staged) error {
 			continue
 		}
 		p.writes++
-		if _, err := c.n.putBytes(model.PutRequest{Path: to.path + releasePaths[i]}, p.body); err != nil {
+		if _, err := c.n.putBytes(p.request(to.path+releasePaths[i]), p.body); err != nil {
 			return err
 		}
 	}

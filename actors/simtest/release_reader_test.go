@@ -3,6 +3,7 @@ package simtest
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"time"
 
@@ -122,7 +123,7 @@ func (d *download) list() (files []*messages.ListedFile, _ error) {
 
 func (d *download) read(f *messages.ListedFile) error {
 	_, body, err := d.n.getFile(f.Path, d.release.Id)
-	if err == nil && !bytes.Equal(body, d.model.payloads[f.Row.Crc32C].body) {
+	if err == nil && !bytes.Equal(body, d.model.payloads[payloadKey(f.Row)].body) {
 		d.a.violate("%s of the release %s has other bytes than its listing says", f.Path, d.release.Name)
 	}
 	return err
@@ -157,5 +158,5 @@ func (c releaseClient) getAny() error {
 		c.forget(o, "get broken")
 		return err
 	}
-	return c.end(o, fmt.Sprintf("%s %08x", summaryOf(r), crcOf(body)), err)
+	return c.end(o, fmt.Sprintf("%s %08x", summaryOf(r), crc32.ChecksumIEEE(body)), err)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -254,45 +253,4 @@ func TestStory_AMasterThatIsCutOffDoesNotReturnAnOldRelease(t *testing.T) {
 	err := on(old, func(c releaseClient) error { _, err := c.listReleases(); return err })
 	w.checkHistory()
 	require.Error(t, err)
-}
-
-func TestStory_ALargePublishOutlivesItsClientAndItsMaster(t *testing.T) {
-	const files, from = 300, "/models/next/"
-	w := &releaseSeed{dir: "/models/llm/", spaceSeed: &spaceSeed{spaceWorld: newSpaceWorld(t, spaceParams{
-		seed: 1, nodes: 3, disk: largeDisk, dirs: []*directory{{prefix: "/models/"}}, backupKeep: time.Minute,
-	})}}
-	w.model.files, w.a.troubled = nil, true
-	w.run(5 * time.Second) // all nodes become voters
-	meta := map[string]string{"k": strings.Repeat("v", 4000)}
-	for i := range files {
-		w.insist(func(c releaseClient) error {
-			_, err := c.n.putBytes(model.PutRequest{Path: fmt.Sprint(from, i), Meta: meta}, nil)
-			return err
-		})
-	}
-	var first *messages.CommandResult
-	w.insist(func(c releaseClient) (err error) {
-		first, err = c.n.edge.ChangeRelease(c.n.ctx, &messages.ChangeRelease{
-			Tenant: clientTenant, Action: messages.ChangeRelease_PUBLISH, Directory: w.dir, Name: "a", From: from,
-		})
-		return err
-	})
-	require.NotEmpty(t, first.Unfinished)
-	w.a.crash(w.a.master(), true)
-	var r *messages.Release
-	var plain []*messages.ListedFile
-	w.insist(func(c releaseClient) (err error) {
-		if r, err = c.service.Get(c.n.ctx, w.dir, model.LatestRelease); err == nil {
-			plain, err = c.n.list(w.dir)
-		}
-		return err
-	})
-	assert.EqualValues(t, files, r.Files)
-	assert.Equal(t, files, len(plain))
-	w.insist(func(c releaseClient) (err error) {
-		r, err = c.service.Publish(c.n.ctx, releases.Publication{Directory: "/models/copy/", Name: "a", From: w.dir})
-		return err
-	})
-	assert.EqualValues(t, files, r.GetFiles())
-	w.a.checkAgreement()
 }

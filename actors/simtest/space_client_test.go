@@ -101,10 +101,7 @@ func (n *siteNode) putBytes(req model.PutRequest, body []byte) (*messages.Comman
 
 func (w *spaceWorld) put(path string, size int) *fileRequest {
 	f, p := w.model.file(path), w.newPayload(size)
-	req := model.PutRequest{Path: path}
-	if size == chunkBytes {
-		p.body, req.Digests.Checksum = selfChecked(p.body), fmt.Sprint(p.crc)
-	}
+	req := p.request(path)
 	r := w.storing("put", f, p)
 	r.tier = f.dir.tier
 	r.send = func(n *siteNode) (*messages.CommandResult, error) {

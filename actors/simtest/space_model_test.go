@@ -66,6 +66,15 @@ type payload struct {
 // chunkBytes is the size of the payloads that all have the same CRC. Their rows name them in a digest.
 const chunkBytes = 4321
 
+// request returns the request that stores a payload. It gives a chunk its trailer.
+func (p *payload) request(path string) model.PutRequest {
+	req := model.PutRequest{Path: path}
+	if len(p.body) == chunkBytes {
+		p.body, req.Digests.Checksum = selfChecked(p.body), fmt.Sprint(p.crc)
+	}
+	return req
+}
+
 // payloadKey returns the crc of the payload of a row.
 func payloadKey(row *messages.FileRow) uint32 {
 	if key, err := strconv.ParseUint(row.Digests.GetChecksum(), 10, 32); err == nil {

@@ -264,3 +264,22 @@ func TestLargeRelease_KeepsWritesThatFollowItsBeginning(t *testing.T) {
 	assert.Equal(t, map[uint64]int{1: manyFiles - 1, 2: 2}, r.bySize(llm, ""))
 	assert.Equal(t, map[uint64]int{1: manyFiles}, r.bySize(llm, "a"))
 }
+
+func TestLargeRelease_StaysWithinTheFileLimitBetweenItsSteps(t *testing.T) {
+	r := newRig(t)
+	r.fill(llm, 0, manyFiles, 1)
+	r.fill("/s/", manyFiles, manyFiles, 2)
+	r.mustDo(limitFiles(2*manyFiles + 10)) // the result would fit
+	assert.Equal(t, "file_limit", r.inSteps(publishFrom("/s/", llm, "a")).Details["reason"])
+
+	const limit = 3*manyFiles + 10
+	r.mustDo(limitFiles(limit))
+	for cmd := publishFrom("/s/", llm, "a"); r.inBudget(cmd).Unfinished != ""; {
+		if catalog.ActivationOf(r.c, "default", llm).Pass >= messages.ActivationRow_COPY {
+			r.inBudget(r.put(fmt.Sprint("/other/", r.index), 1)) // takes any row that is not reserved
+		}
+		_, files := r.used()
+		require.LessOrEqual(t, files, int64(limit))
+	}
+	assert.Equal(t, "a", r.latest())
+}

@@ -24,7 +24,7 @@ const (
 	// abandonedAfterMs is the time without a command after which Expire continues an activation.
 	abandonedAfterMs = 5_000
 	// stepsPerBudget makes the entries of a long series short, because each of them delays all other commands.
-	stepsPerBudget = 10
+	stepsPerBudget = 40
 )
 
 type activation = messages.ActivationRow

@@ -98,7 +98,7 @@ func (c *State) unavailable(x *messages.Extent) bool {
 	return copies.Stranded || copies.Lost && len(v.Lost) == 0 || c.ExtentUnreadable(x)
 }
 
-func (c *State) endCheck(a *activation) *messages.CommandResult {
+func (c *State) endCheck(e core.Entry, a *activation) *messages.CommandResult {
 	m := a.Request
 	a.Pass, a.Chunk = messages.ActivationRow_COUNT, 0
 	if m.Action == messages.ChangeRelease_ACTIVATE {
@@ -115,7 +115,7 @@ func (c *State) endCheck(a *activation) *messages.CommandResult {
 		a.NeededFiles++
 	}
 	if m.From == "" {
-		return c.endCount(a)
+		return c.endCount(e, a)
 	}
 	return nil
 }
@@ -136,7 +136,10 @@ func (c *State) countFile(_ core.Entry, a *activation, f *messages.ListedFile) {
 }
 
 // endCount checks the quota. From now on, CheckQuota keeps what the activation needs from other writes.
-func (c *State) endCount(a *activation) *messages.CommandResult {
+func (c *State) endCount(e core.Entry, a *activation) *messages.CommandResult {
+	if c.mayPause(e, a) {
+		a.NeededFiles = max(a.NeededFiles, c.peakRows(a))
+	}
 	more := quota.Usage{Bytes: a.NeededBytes, Files: a.NeededFiles}
 	if refused := c.CheckQuota(a.Request.Tenant, more); refused != nil {
 		return refused
@@ -146,6 +149,23 @@ func (c *State) endCount(a *activation) *messages.CommandResult {
 		a.Pass = messages.ActivationRow_WRITE
 	}
 	return nil
+}
+
+// mayPause reports whether the changes of an activation may take several entries. It is called after the checks.
+func (c *State) mayPause(e core.Entry, a *activation) bool {
+	const changesPerCheck = 20 // a generous ratio of their work
+	w := c.Work()
+	return !e.Linked &&
+		(e.Index != a.Began || changesPerCheck*w.Rows > table.BudgetRows || changesPerCheck*w.Bytes > table.BudgetBytes)
+}
+
+// peakRows returns how many rows an activation may add before it removes those that the release lacks.
+func (c *State) peakRows(a *activation) int64 {
+	const records = 3
+	if m := a.Request; m.From != "" && c.RuleFor(m.Tenant, m.From) != nil { // the source keeps versions and markers
+		return 3*int64(a.Release.Files) + records
+	}
+	return int64(a.Release.Files) + records
 }
 
 // compareFile rejects a repeated publish unless the release is known to have the content of a file.

@@ -22,15 +22,17 @@ const (
 	MaxReplacedFiles = 2 * model.MaxAtomicFiles
 	// atomicRowBytes is the average size of key and row that a change in one entry may have at its limit of files.
 	atomicRowBytes = 640
-	pageRows       = 32
+	// A step reads its last page again, so a page must be much smaller than a step.
+	pageRows, pageBytes = 32, 16 << 10
 )
 
 // Page returns some current files and markers below a directory, from a relative path on. Paths are relative.
 // next is the `from` of the following page, or "" at the end.
 func (c *State) Page(tenant, dir, from string) (files []*messages.ListedFile, next string) {
 	root := namespace.FileKey(tenant, dir)[len(table.Files.Prefix):]
+	limit := c.Work().Bytes + pageBytes
 	table.Files.Scan(c, root, root+from, func(name string, row *messages.FileRow) bool {
-		if path := name[len(root):]; len(files) == pageRows {
+		if path := name[len(root):]; len(files) == pageRows || len(files) > 0 && c.Work().Bytes > limit {
 			next = path
 		} else {
 			files = append(files, &messages.ListedFile{Path: path, Row: row})

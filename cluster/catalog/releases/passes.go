@@ -98,11 +98,11 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 	m := a.Request
 	switch a.Pass {
 	case messages.ActivationRow_CHECK:
-		return c.endCheck(a)
+		return c.endCheck(e, a)
 	case messages.ActivationRow_COMPARE:
 		return c.endCompare(e, a)
 	case messages.ActivationRow_COUNT:
-		return c.endCount(a)
+		return c.endCount(e, a)
 	case messages.ActivationRow_COPY:
 		if area := model.StagingOf(m.From); a.Uncopied != 0 || area != "" && c.Staging(m.Tenant, area) == nil {
 			return sourceChanged(a)
