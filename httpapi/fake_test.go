@@ -109,6 +109,7 @@ func (g *fakeGateway) store(req *model.PutRequest, content []byte) (*messages.Pu
 	f := &fakeFile{row: &messages.FileRow{
 		Version: g.version, SizeBytes: uint64(len(content)), Crc32C: sum, Tier: uint32(tier),
 		TierAsked: uint32(req.Tier), ModifiedUnixMs: g.now.UnixMilli(), ContentType: req.ContentType, Meta: req.Meta,
+		Digests: messages.DigestsOf(req.Digests),
 	}}
 	volume := 100 + g.version
 	g.contents[volume] = content

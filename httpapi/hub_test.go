@@ -50,9 +50,10 @@ func (s *hubStore) publish(w *world, name string, files map[string]string) (id s
 	s.sequence++
 	r := &messages.Release{Directory: hubRepo, Name: name, Id: fmt.Sprintf("%040x", s.sequence), Order: s.sequence}
 	for path, content := range files {
+		sum := sha256.Sum256([]byte(content))
 		_, err := w.gw.store(&model.PutRequest{
 			Tenant: model.DefaultTenant, Path: releases.StoredPath(r, hubRepo+path),
-			Meta: map[string]string{"sha256": fmt.Sprintf("%x", sha256.Sum256([]byte(content)))},
+			Digests: model.Digests{SHA256: sum[:]},
 		}, []byte(content))
 		require.NoError(w.t, err)
 	}

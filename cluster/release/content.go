@@ -11,16 +11,13 @@ import (
 // Size and CRC-32C do not identify content: files of one size that embed the CRC-32C of their blocks, such as Zarr
 // chunks, all have the same CRC-32C.
 
-// MetaSHA256 is the user metadata in which a client may state the SHA-256 of a file, in hexadecimal.
-const MetaSHA256 = "sha256"
-
-// hashOf returns the SHA-256 that the server has verified, or else a hash that the writer or S3 has recorded, or "".
+// hashOf returns the SHA-256 that the server has verified, or "". MD5 has known collisions.
 func hashOf(row *messages.FileRow) string {
 	d := row.Digests
 	if len(d.GetSha256()) == 0 && len(d.GetPartsSha256()) > 0 {
 		return fmt.Sprintf("parts %x", d.PartsSha256)
 	}
-	return cmp.Or(fmt.Sprintf("%x", d.GetSha256()), row.Meta[MetaSHA256], d.ETag())
+	return fmt.Sprintf("%x", d.GetSha256())
 }
 
 // ContentID returns 40 hex digits that two files of releases share only if their content is equal. Equal files without

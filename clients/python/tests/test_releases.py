@@ -3,7 +3,6 @@ import fcntl
 import io
 import os
 import base64
-import hashlib
 import pathlib
 import tempfile
 import threading
@@ -29,7 +28,7 @@ class WithDirectory(unittest.TestCase):
     def publish(self, name, files, **options) -> tiercel.Release:
         with self.c.release(self.dir, name, **options) as r:
             for path, data in files.items():
-                self.c.put(r.path + path, data, meta={"sha256": hashlib.sha256(data).hexdigest()})
+                self.c.put(r.path + path, data)
         return r.release
 
     def names(self):

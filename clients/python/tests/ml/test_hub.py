@@ -1,6 +1,7 @@
 """Unmodified huggingface_hub, transformers and datasets against /hub of a real node."""
 
 import contextlib
+import base64
 import hashlib
 import itertools
 import json
@@ -47,7 +48,8 @@ class Store:
         return response
 
     def put(self, path, content):
-        stated = {"X-Meta-Sha256": hashlib.sha256(content).hexdigest()}  # as `tiercel put --release` does
+        digest = base64.b64encode(hashlib.sha256(content).digest()).decode()
+        stated = {"Content-Digest": f"sha-256=:{digest}:"}  # as `tiercel put --release` does
         self.call("PUT", "/files" + urllib.parse.quote(path), content=content, headers=stated)
 
     def publish(self, directory, name, files):

@@ -30,11 +30,6 @@ func (p *putter) options(target string, info fs.FileInfo) tiercel.PutOptions {
 		metaMode:             fmt.Sprintf("%04o", uint32(info.Mode().Perm())),
 		tiercel.MetaModified: tiercel.FormatModified(info.ModTime()),
 	}, 0
-	if p.hashes != nil {
-		if hash, known := p.hashes.Load(target); known {
-			meta[metaSHA256] = hash.(string)
-		}
-	}
 	maps.Copy(meta, p.o.Meta)
 	for name, value := range meta {
 		total += len(name) + len(value)

@@ -9,12 +9,8 @@ import (
 	"os"
 
 	tiercel "tiercel/clients/go"
-	"tiercel/cluster/release"
 	"tiercel/httpapi/api"
 )
-
-// metaSHA256 is the metadata in which PutRelease stores the hash of a file.
-const metaSHA256 = release.MetaSHA256
 
 // content identifies the content of a local file.
 type content struct {

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	tiercel "tiercel/clients/go"
@@ -76,7 +75,7 @@ type putter struct {
 	tally   *tally
 	clashes *clashes
 	targets map[string]string // local name by target; nil with one source, whose targets all differ
-	hashes  *sync.Map         // metaSHA256 by target; nil unless the files are for a release
+	staged  bool              // the files are for a release
 }
 
 func isDirectory(name string) bool {
@@ -191,7 +190,7 @@ func (p *putter) inParts(ctx context.Context, target string, f *os.File, o tierc
 	if err != nil {
 		p.o.Progress.Moved(-moved.Load())
 	}
-	if err != nil && moved.Load() > 0 && p.hashes == nil && (ctx.Err() != nil || tiercel.Unreachable(err)) {
+	if err != nil && moved.Load() > 0 && !p.staged && (ctx.Err() != nil || tiercel.Unreachable(err)) {
 		p.tally.note("the uploaded part of %s is kept; repeat the command to resume", shown(f.Name()))
 	}
 	return receipt, err

@@ -31,7 +31,7 @@ func PutRelease(ctx context.Context, c *tiercel.Client, source, dst, name string
 	run, t := newTally(ctx)
 	defer t.stop(nil)
 	r := &publisher{dir: remoteTarget(source, dst) + "/", name: name, putter: putter{
-		c: c, o: o, tally: t, clashes: newClashes(c), hashes: new(sync.Map),
+		c: c, o: o, tally: t, clashes: newClashes(c), staged: true,
 	}}
 	items, err := r.walk(source)
 	if err != nil || t.sum.FailedFiles > 0 {
@@ -186,8 +186,11 @@ func (r *publisher) reuse(ctx context.Context, items []local) (rest []local) {
 // published returns the path that a staged file has in the release.
 func (r *publisher) published(item local) string { return r.dir + item.target[len(r.staging):] }
 
-// reusable records the hash of a file, and reports whether old has its content, mode, metadata and tier.
+// reusable reports whether old has the content, mode, metadata and tier of a local file.
 func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetails) bool {
+	if old.Path == "" {
+		return false
+	}
 	f, err := os.Open(item.name)
 	if err != nil {
 		return false
@@ -197,19 +200,17 @@ func (r *publisher) reusable(ctx context.Context, item local, old api.FileDetail
 	if err != nil {
 		return false
 	}
-	r.hashes.Store(item.target, local.sha256)
-	hash, hashed := old.Meta[metaSHA256]
-	if r.repeat && hashed && hash != local.sha256 { // the server would reject it after the upload
+	differs := !local.resembles(old) || old.SHA256 != "" && old.SHA256 != local.sha256
+	if r.repeat && differs { // the server would reject it after the upload
 		r.tally.fail(item.name, r.nameTaken())
 		r.tally.stop(nil)
 	}
-	if !local.resembles(old) || old.InDoubt || r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
+	if differs || old.InDoubt || r.o.Tier != model.TierUnset && old.Tier != int(r.o.Tier) {
 		return false
 	}
 	has, wanted := maps.Clone(old.Meta), maps.Clone(r.options(item.target, local.info).Meta)
 	for _, meta := range []map[string]string{has, wanted} {
 		delete(meta, tiercel.MetaModified)
-		delete(meta, metaSHA256)
 		if old.Meta[metaMode] == "" {
 			delete(meta, metaMode)
 		}
