@@ -60,13 +60,22 @@ func (d *download) copyPieces(ctx context.Context, w *watch, whole io.Reader) er
 	}
 	w.pause()
 	defer w.moved()
+	reading := make(slots, 1) // guards at and touched; closing whole ends a read
 	err := d.readPieces(ctx, func() {
-		if time.Since(touched) >= keepAliveEvery {
-			_ = advance(min(d.at.Bytes, at+keepAliveBytes)) // the pieces do not depend on it
+		if !reading.take() {
+			return
 		}
+		go func(written int64) { // the pieces must not wait for it: its node may have become unreachable
+			defer reading.give()
+			if time.Since(touched) >= keepAliveEvery {
+				_ = advance(min(written, at+keepAliveBytes))
+			}
+		}(d.at.Bytes)
 	})
-	if errors.Is(err, errChanged) && advance(d.at.Bytes) == nil {
-		return nil
+	if errors.Is(err, errChanged) {
+		if reading <- struct{}{}; advance(d.at.Bytes) == nil {
+			return nil
+		}
 	}
 	var f *failure
 	if errors.As(err, &f) { // the piece has used up the retries

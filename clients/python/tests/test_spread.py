@@ -2,6 +2,7 @@ import gc
 import io
 import random
 import socket
+import threading
 import time
 import unittest
 import warnings
@@ -95,6 +96,22 @@ class Spread(unittest.TestCase):
             sink = Sink(change)
             c.download("/models/c", sink)
             self.assertTrue(sink.getvalue() == WEIGHTS)
+
+    def test_a_download_does_not_wait_for_the_answer_that_keeps_its_version(self):
+        c, interrupted, read = self.probed(self.cluster), threading.Event(), _http.Answer.readinto
+        c.put("/models/e", WEIGHTS)
+
+        def stall(answer, buffer):
+            if len(buffer) == 999:
+                self.assertTrue(interrupted.wait(rig.PATIENCE_SECONDS))
+            return read(answer, buffer)
+
+        self.patch("tiercel._reading.KEEP_ALIVE_SECONDS", 0)
+        self.patch("tiercel._reading.KEEP_ALIVE_BYTES", 999)
+        self.patch("tiercel._http.Answer.readinto", stall)
+        self.patch("tiercel._http.Answer.interrupt", lambda _: interrupted.set())
+        self.assertTrue(c.get("/models/e") == WEIGHTS)
+        self.assertTrue(interrupted.is_set())
 
     def test_a_download_survives_the_given_node(self):
         cluster = rig.Cluster()

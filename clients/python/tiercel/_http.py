@@ -209,6 +209,12 @@ class Answer(io.RawIOBase):
         self._left = 0
         return data
 
+    def interrupt(self) -> None:
+        """Ends a read of another thread."""
+        if isinstance(self._conn.sock, ProbingSocket):
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(self._conn.sock.sock, socket.SHUT_RDWR)  # below TLS
+
     def detach(self) -> None:
         """Stops counting the answer as load on its node."""
         call, self.on_detach = self.on_detach, None

@@ -98,15 +98,22 @@ class Reading:
             touched, intact = time.monotonic(), intact and at == to
             return intact
 
-        def keep_alive() -> None:
-            if time.monotonic() - touched >= KEEP_ALIVE_SECONDS:
-                advance(min(self._at, at + KEEP_ALIVE_BYTES))
+        def keep_alive() -> None:  # the pieces must not wait for it: its node may have become unreachable
+            nonlocal reading
+            if reading.done() and time.monotonic() - touched >= KEEP_ALIVE_SECONDS:
+                reading = background(advance, min(self._at, at + KEEP_ALIVE_BYTES))
 
+        reading: Future[bool] = Future()
+        reading.set_result(True)
         try:
             self._read_pieces(write, keep_alive)
         except (PreconditionFailed, NotFound):
-            if self._writing or not (advance(self._at) and advance(self._end, write)):
+            if self._writing or not (reading.result() and advance(self._at) and advance(self._end, write)):
                 raise
+        finally:
+            if not reading.done():
+                whole.interrupt()
+                reading.exception()  # waits
 
     def _read_pieces(self, write: Write, written: Callable[[], None]) -> None:
         """Reads ahead as far as the client has buffers, and needs none to make progress."""
