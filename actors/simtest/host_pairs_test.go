@@ -146,3 +146,15 @@ func TestPairs_WritesAvoidACut(t *testing.T) {
 		}
 	}
 }
+
+func TestPairs_ACutBetweenTheRemainingVotersBlocksAMaintenance(t *testing.T) {
+	p := newPairProbe(t, 3)
+	p.world.Cut(p.others[0].name, p.others[1].name)
+	p.after(20 * time.Second)
+	assert.Contains(t, p.maintenance(p.host, time.Minute).Error.GetMessage(), "would lose its quorum")
+	require.Nil(t, p.maintenance(p.others[0], time.Minute).Error, "a host of the pair may stop")
+	require.Nil(t, p.maintenance(p.others[0], 0).Error)
+	p.world.HealAll()
+	p.after(5 * time.Second)
+	assert.Nil(t, p.maintenance(p.host, time.Minute).Error)
+}

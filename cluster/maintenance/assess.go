@@ -21,6 +21,7 @@ type Input struct {
 	VolumesOn func(node string) []*messages.VolumeRow
 	Log       []*messages.LogProgress // of all voters and learners
 	Joint     bool                    // a change of voters is in progress
+	Network   *messages.NetworkStatus // may be nil
 }
 
 // maxNamed limits the hosts in one sentence.
@@ -32,6 +33,7 @@ func Assess(in Input, host names.Host) *messages.HostMaintenance {
 		Name: host.Name, Workers: uint32(len(host.Nodes)),
 		UntilUnixMs: in.Cluster.MaintenanceOf(host.ID).GetUntilUnixMs(),
 	}}
+	a.checkCuts()
 	a.checkHosts()
 	a.checkLog()
 	a.checkWrites()
@@ -43,6 +45,7 @@ type assessment struct {
 	Input
 	host     names.Host
 	stays    map[string]bool // the nodes that would still be running
+	isolated []string        // nodes that run, but count neither for the quorum nor for writes
 	writable int             // hosts that would still take new data
 	out      *messages.HostMaintenance
 }
@@ -53,6 +56,25 @@ func addf(list *[]string, format string, args ...any) {
 
 func (a *assessment) up(node string) bool {
 	return a.Workers[node].GetState() < messages.WorkerState_UNREACHABLE && a.Responds(node)
+}
+
+// checkCuts sets one host of each cut pair aside, so that the hosts that remain can all reach each other.
+func (a *assessment) checkCuts() {
+	var pairs []string
+	unnamed := a.Network.GetCut()
+	for _, p := range a.Network.GetPairs() {
+		if p.Kind != messages.PeerProblem_CUT {
+			continue
+		}
+		unnamed--
+		to, err := a.Hosts.Find(p.To.GetHost())
+		if err == nil && to.ID != a.host.ID && p.From.GetHost() != a.host.Name {
+			a.isolated, pairs = append(a.isolated, to.Nodes...), append(pairs, p.From.GetHost()+" and "+to.Name)
+		}
+	}
+	if a.warnOf("the network is cut between other hosts", pairs); unnamed > 0 {
+		addf(&a.out.Blockers, "the network is cut between %d pairs of hosts", a.Network.Cut)
+	}
 }
 
 // checkHosts finds the nodes that stay, and warns of those that do not.
@@ -74,7 +96,7 @@ func (a *assessment) checkHosts() {
 		if !all {
 			down = append(down, h.Name)
 		}
-		if writable {
+		if writable && !slices.Contains(a.isolated, h.Nodes[0]) {
 			a.writable++
 		}
 	}
@@ -115,7 +137,7 @@ func (a *assessment) checkLog() {
 			continue
 		}
 		voters, votes = voters+1, votes || here
-		if a.stays[node] && p.RecentlyActive {
+		if a.stays[node] && !slices.Contains(a.isolated, node) && p.RecentlyActive {
 			remain++
 			if p.CaughtUp {
 				current++

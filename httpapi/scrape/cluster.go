@@ -78,6 +78,8 @@ var clusterFamilies = []metrics.Family[*figures]{
 				emit(1, p.From.GetHost(), strings.ToLower(p.Kind.String()), p.To.GetHost())
 			}
 		}),
+	metrics.One("tiercel_cluster_slow_links", "Hosts whose link is much slower than the others; up to 6.",
+		func(f *figures) int64 { return int64(len(f.reply.Network.GetSlowLinks())) }),
 	byDiskType("tiercel_cluster_capacity_bytes", "Size of the disks.",
 		func(d *api.DiskCapacity) int64 { return d.TotalBytes }),
 	byDiskType("tiercel_cluster_used_bytes", "Space that volumes take, all copies counted.",

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -131,8 +132,12 @@ func (c *Coordinator) onAnnounceDue(ctx *runtime.Context) {
 	ctx.After(c.cfg.MasterInterval, announceDue{})
 	copy(c.announced[:], c.announced[1:])
 	c.announced[len(c.announced)-1] = c.roster.Newest()
+	hadCuts := c.networkStatus.GetCut() > 0
 	c.networkStatus, c.Cuts = c.network.Judge(string(ctx.Runtime().Node()), c.Nodes, c.Rows, ctx.Now())
 	c.networkStatus = network.WithSlowLinks(c.networkStatus, c.Scores, c.Nodes, c.Rows)
+	if hadCuts || c.networkStatus.GetCut() > 0 {
+		ctx.Send(ctx.Runtime().Local(messages.RepairPath), cmp.Or(c.networkStatus, &messages.NetworkStatus{}))
+	}
 	c.announce(ctx)
 }
 

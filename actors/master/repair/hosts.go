@@ -87,7 +87,7 @@ func (r *Repair) maintenanceInput() maintenance.Input {
 	_ = proto.Unmarshal(r.log.ConfState, conf) // cannot fail: this node has encoded it
 	in := maintenance.Input{
 		Cluster: r.cluster(), Hosts: r.hosts(), Workers: make(map[string]*messages.WorkerRow), VolumesOn: r.view.On,
-		Log: r.log.Progress, Joint: len(conf.VotersOutgoing) > 0,
+		Log: r.log.Progress, Joint: len(conf.VotersOutgoing) > 0, Network: r.network,
 		Responds: func(node string) bool {
 			age := r.scores.GetWorkers()[node].GetReportAgeMicros()
 			return r.reached(node) && age < silentTicks*r.cfg.ReconcileTick.Microseconds()

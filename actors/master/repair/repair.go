@@ -49,7 +49,8 @@ type Repair struct {
 	awaitLog         []operatorRequest // that wait for the state of the log first
 	starting         maintenanceStart
 	log              *messages.DescribeLogReply
-	inDebt           [3]time.Time // since when each tier has lacked copies
+	network          *messages.NetworkStatus // from the coordinator; only its cuts are current
+	inDebt           [3]time.Time            // since when each tier has lacked copies
 	lags             *messages.DescribeReplicationReply
 	unread           map[uint64][]unreadFile // by volume
 	idleUntil        time.Time               // earliest next plan while the cluster is idle

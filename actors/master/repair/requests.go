@@ -43,6 +43,8 @@ func (r *Repair) receiveRequest(ctx *runtime.Context, msg any) {
 		afterLog(r, ctx, m, r.onChangeMaintenance)
 	case *messages.ListMaintenance:
 		afterLog(r, ctx, m, r.onListMaintenance)
+	case *messages.NetworkStatus:
+		r.network = m
 	case *messages.DescribeLogReply:
 		r.onLog(ctx, m)
 	case *messages.ListJobs:
