@@ -6,7 +6,7 @@ const (
 	// WindowsEvery is the interval between two calls of Windows.Next.
 	WindowsEvery = 50 * time.Millisecond
 	// targetQueue is how long the content in flight to a node may wait in the queues of the network.
-	targetQueue = 3 * time.Millisecond
+	targetQueue = 2 * time.Millisecond
 	// farRoundTrip is the round trip above which a connection is left to TCP.
 	farRoundTrip = 10 * time.Millisecond
 	// minSegments keeps delayed acknowledgements and fast retransmission working.
@@ -70,10 +70,12 @@ func (w Windows) Next(rates []float64) Windows {
 }
 
 // Limit returns the window of a connection in bytes, or 0 for no limit. roundTrip is the lowest that its path has had.
-func (w Windows) Limit(roundTrip time.Duration, segmentBytes int) int {
+// ownQueue is how much longer it queues now than the other connections. That queue is not on this node's link. Half of
+// it is compensated, so the connection keeps half of its share, and a queue that it causes itself still drains.
+func (w Windows) Limit(roundTrip, ownQueue time.Duration, segmentBytes int) int {
 	if w.narrowed == 0 || roundTrip > farRoundTrip {
 		return 0
 	}
-	share := int(w.peak / w.connections * (roundTrip + targetQueue).Seconds())
+	share := int(w.peak / w.connections * (roundTrip + max(targetQueue, ownQueue/2)).Seconds())
 	return max(share, minSegments*segmentBytes) << (lifted - w.narrowed)
 }

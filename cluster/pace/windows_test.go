@@ -24,7 +24,7 @@ func (l *ingress) run(d time.Duration) (use float64, queue time.Duration) {
 	for i := range queues {
 		rate, path := l.capacity, l.roundTrip+l.foreignQueue
 		queues[i] = buffer
-		if inFlight := float64(l.connections * l.Limit(l.roundTrip, 1448)); inFlight > 0 {
+		if inFlight := float64(l.connections * l.Limit(l.roundTrip, 0, 1448)); inFlight > 0 {
 			rate = min(rate, inFlight/path.Seconds())
 			queues[i] = min(buffer, time.Duration(inFlight/rate*float64(time.Second))-path)
 		}
@@ -70,11 +70,12 @@ func TestWindows_FollowTheCapacity(t *testing.T) {
 
 func TestWindows_Limit(t *testing.T) {
 	var w Windows
-	assert.Zero(t, w.Next(nil).Next([]float64{0}).Limit(0, 1448), "nothing was measured")
+	assert.Zero(t, w.Next(nil).Next([]float64{0}).Limit(0, 0, 1448), "nothing was measured")
 	for range 100 {
 		w = w.Next([]float64{10e6, 1e3, 0})
 	}
-	assert.InEpsilon(t, 10e6*targetQueue.Seconds(), w.Limit(0, 1448), 0.01, "idle connections take no share")
-	assert.Equal(t, minSegments*8948, w.Limit(0, 8948), "jumbo frames")
-	assert.Zero(t, w.Limit(20*time.Millisecond, 1448), "a distant peer")
+	assert.InEpsilon(t, 10e6*targetQueue.Seconds(), w.Limit(0, 0, 1448), 0.01, "idle connections take no share")
+	assert.InEpsilon(t, 10e6/2*0.05, w.Limit(0, 50*time.Millisecond, 1448), 0.01, "a queue on its own path")
+	assert.Equal(t, minSegments*8948, w.Limit(0, 0, 8948), "jumbo frames")
+	assert.Zero(t, w.Limit(20*time.Millisecond, 0, 1448), "a distant peer")
 }

@@ -55,6 +55,7 @@ func receiveStateOf(c net.Conn) (s receiveState) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			s.bytes, s.segmentBytes = info.Bytes_received, int(info.Advmss)
 			s.roundTrip = time.Duration(info.Min_rtt) * time.Microsecond
+			s.queue = max(0, time.Duration(info.Rcv_rtt)*time.Microsecond-s.roundTrip)
 		}
 	})
 	return s

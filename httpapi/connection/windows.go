@@ -40,6 +40,7 @@ type receiveState struct {
 	bytes        uint64
 	segmentBytes int
 	roundTrip    time.Duration // the lowest
+	queue        time.Duration // by how much the recent round trips exceed that
 }
 
 // Manage returns c with a managed receive window. It is for connections that do not come from a Listener.
@@ -82,10 +83,11 @@ func (w *Windows) run() {
 func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) []*inflow {
 	rates := make([]float64, len(flows))
 	roundTrips := make(map[string]time.Duration) // by host: a connection that opened on a full link measures too much
+	sharedQueue := time.Hour                     // the shortest of any active connection
 	for i, f := range flows {
 		s := cmp.Or(receiveStateOf(f.conn), f.state)
 		if f.idle++; s.bytes-f.state.bytes >= trickleBytes {
-			f.idle = 0
+			f.idle, sharedQueue = 0, min(sharedQueue, s.queue)
 		}
 		rates[i], f.state = float64(s.bytes-f.state.bytes)/elapsed.Seconds(), s
 		roundTrips[f.host] = min(s.roundTrip, cmp.Or(roundTrips[f.host], s.roundTrip))
@@ -93,7 +95,7 @@ func adjustWindows(rule *pace.Windows, flows []*inflow, elapsed time.Duration) [
 	*rule = rule.Next(rates)
 	return slices.DeleteFunc(flows, func(f *inflow) bool {
 		if f.idle < idleSamples {
-			f.setLimit(rule.Limit(roundTrips[f.host], f.state.segmentBytes))
+			f.setLimit(rule.Limit(roundTrips[f.host], f.state.queue-sharedQueue, f.state.segmentBytes))
 			return false
 		}
 		f.setLimit(0)

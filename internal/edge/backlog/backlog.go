@@ -226,19 +226,27 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 	u.received.Store(0)
 	u.lease = time.AfterFunc(readLease, func() {
 		u.change(func(now time.Time) {
-			if u.sent != sent || u.reading == 0 {
-				return
+			if u.sent == sent && u.reading > 0 {
+				u.onLeaseEnd(now)
 			}
-			if bytes := u.received.Swap(0); bytes*maxRenewals >= u.part && u.backlog.pace.keptUp(bytes) {
-				u.lease.Reset(readLease)
-				return
-			}
-			if sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients
-				q.drain(now, 2*u.reading)
-			}
-			u.endReading()
 		})
 	})
+}
+
+// onLeaseEnd renews the lease of a part that is still being read, unless its client is slow.
+func (u *Upload) onLeaseEnd(now time.Time) {
+	q, pace, bytes := u.queue, &u.backlog.pace, u.received.Swap(0)
+	if bytes*maxRenewals >= min(u.part, baseBytes/2) && pace.keptUp(bytes) {
+		if pace.bytes == 0 && q.reading+q.storing == u.reading && len(q.fresh) > 0 {
+			q.fresh[0].grant(now, leastPartBytes) // to measure the pace, since this client may be slow
+		}
+		u.lease.Reset(readLease)
+		return
+	}
+	if u.sent == 0 && q.storing == 0 { // the node is idle: double the pace through a crowd of stalled clients
+		q.drain(now, 2*u.reading)
+	}
+	u.endReading()
 }
 
 func (u *Upload) endReading() {

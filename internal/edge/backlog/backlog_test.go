@@ -221,3 +221,10 @@ func TestWithoutAMasterUploadsDoNotWaitHere(t *testing.T) {
 		assert.NoError(t, err)
 	})
 }
+
+func TestASlowClientDoesNotHoldTheWindowBeforeAnythingWasStored(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		n.crowd(1, client{size: 8 * mib, mibTime: 3 * time.Second})
+		assert.True(t, n.put(client{size: 2 * mib, timeout: 3 * time.Second}))
+	})
+}

@@ -15,7 +15,7 @@ const (
 	firstLeaseBytes = 8 << 20
 	maxLeaseBytes   = 16 << 20
 	// A lease is renewed if the client is less than slowFactor times slower than the node stores, and will complete its
-	// part within maxRenewals.
+	// part, or half of baseBytes, within maxRenewals.
 	slowFactor  = 3
 	maxRenewals = 12
 	// While uploads wait, a part has leastPartBytes, or the window divided by partsInWindow if that is more.
