@@ -236,7 +236,11 @@ func (u *Upload) grant(now time.Time, mostBytes int64) {
 // onLeaseEnd renews the lease of a part that is still being read, unless its client is slow.
 func (u *Upload) onLeaseEnd(now time.Time) {
 	q, pace, bytes := u.queue, &u.backlog.pace, u.received.Swap(0)
-	if bytes*maxRenewals >= min(u.part, baseBytes/2) && pace.keptUp(bytes) {
+	due := u.part
+	if q.reading+q.storing > u.reading { // other uploads run, and share the link with it
+		due = min(due, leastPartBytes)
+	}
+	if bytes*maxRenewals >= due && pace.keptUp(bytes) {
 		if pace.bytes == 0 && q.reading+q.storing == u.reading && len(q.fresh) > 0 {
 			q.fresh[0].grant(now, leastPartBytes) // to measure the pace, since this client may be slow
 		}

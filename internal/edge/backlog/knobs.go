@@ -14,8 +14,8 @@ const (
 	// the same time. That is firstLeaseBytes until it is measured, and at most maxLeaseBytes.
 	firstLeaseBytes = 8 << 20
 	maxLeaseBytes   = 16 << 20
-	// A lease is renewed if the client is less than slowFactor times slower than the node stores, and will complete its
-	// part, or half of baseBytes, within maxRenewals.
+	// A lease is renewed if the client is less than slowFactor times slower than the node stores. Within maxRenewals it
+	// must send leastPartBytes, or its whole part if no other upload runs.
 	slowFactor  = 3
 	maxRenewals = 12
 	// While uploads wait, a part has leastPartBytes, or the window divided by partsInWindow if that is more.

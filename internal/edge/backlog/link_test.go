@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"fmt"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,10 +40,11 @@ func (l *sharedLink) put(size int64, patience time.Duration) (completed bool) {
 	defer parts.Wait()
 	parts.Go(func() { l.carry(socketBytes, func(int) {}) })
 	for left := size; left > 0; {
-		bytes, err := u.Await(l.ctx, min(left, 8*mib))
+		bytes, err := u.Await(l.ctx, min(8*mib, int64(1)<<bits.Len64(uint64(left-1))))
 		if err != nil || time.Now().After(deadline) {
 			return false
 		}
+		bytes = min(bytes, left) // as in package edge, parts are powers of two, except for the last
 		l.carry(bytes, u.Received)
 		left -= bytes
 		done := u.Send(bytes)
