@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { act, card, check, click, confirm, dialog, fill, gone, open, page, row, see } from "./browser.js";
@@ -117,7 +117,10 @@ test("a deleted file is restored from its versions", async () => {
 
 test("releases are compared, and one is activated unless another was published meanwhile", async () => {
   async function publish(name, files) {
-    for (const [path, text] of Object.entries(files)) await put(`/models/staged/${path}`, text);
+    for (const [path, text] of Object.entries(files)) {
+      const digest = createHash("sha256").update(text).digest("base64"); // without it, every file counts as changed
+      await api("PUT", `/files/models/staged/${path}`, text, { "Content-Digest": `sha-256=:${digest}:` });
+    }
     await api("POST", "/releases", JSON.stringify({ directory: "/models/llm/", name, from: "/models/staged/" }));
   }
   await publish("v1", { "config.json": "{}", weights: "one", "notes.txt": "x" });
