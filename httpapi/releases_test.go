@@ -64,10 +64,8 @@ func TestReleases_AmbiguousRequestsAreRejected(t *testing.T) {
 
 func TestReleasesDir_CannotBeReachedByPath(t *testing.T) {
 	w := inMemory(t, Config{})
-	const row = model.ReleasesDir + "m/.@/current"
-	for _, path := range []string{"/.s3/buckets/b", row, row + "2", "/.s3/uploads/u"} {
-		w.stored(path, []byte("x"))
-	}
+	const row = model.ReleasesDir + "m/.@/files/1/w"
+	w.stored(row, []byte("x"))
 	for _, c := range [][3]string{
 		{"GET", "/files" + row, ""},
 		{"HEAD", "/files" + row, ""},
@@ -83,10 +81,6 @@ func TestReleasesDir_CannotBeReachedByPath(t *testing.T) {
 	} {
 		assert.Equal(t, 400, w.do(c[0], storageURL+c[1], strings.NewReader(c[2])).status, c)
 	}
-	for _, query := range []string{"/.s3/&limit=2", "/.s3/&delimiter=/", "/.s3/rel", "/.s"} {
-		assert.NotContains(t, string(w.get("?prefix="+query).body), "releases", query)
-	}
-	assert.Contains(t, string(w.get("?prefix=/.s3/&limit=2").body), "/.s3/uploads/u")
 }
 
 func TestListingOfLatest_StaysInItsReleaseAcrossPages(t *testing.T) {

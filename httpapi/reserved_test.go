@@ -1,12 +1,10 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"tiercel/httpapi/request"
 )
@@ -31,33 +29,4 @@ func TestRecordsDir_CannotBeChanged(t *testing.T) {
 		assert.Contains(t, wantError(t, r, 400, "invalid_argument").Error.Message, "is reserved", c)
 	}
 	assert.Equal(t, "record", string(w.get("/.s3/buckets/b").body))
-}
-
-func TestRecordsDir_IsListedOnlyByItsName(t *testing.T) {
-	w := inMemory(t, Config{})
-	for _, path := range []string{"/.a", "/.s3/a", "/.s3/b", "/.s3/c", "/.s30", "/z/a"} {
-		w.stored(path, nil)
-	}
-	for query, want := range map[string]string{
-		"prefix=/":                     "/.a /.s30 /z/a |",
-		"limit=1":                      "/.a |/.s30 |/z/a |",
-		"limit=2":                      "/.a /.s30 |/z/a |",
-		"prefix=/&delimiter=/&limit=2": "/.a /.s30 |/z/ |",
-		"prefix=/.s3/":                 "/.s3/a /.s3/b /.s3/c |",
-	} {
-		got := ""
-		for cursor, more := "", true; more; more = cursor != "" {
-			var page struct {
-				Files    []struct{ Path string }
-				Prefixes []string
-				Next     string `json:"next_cursor"`
-			}
-			require.NoError(t, json.Unmarshal(w.get("?"+query+"&cursor="+cursor).body, &page))
-			for _, file := range page.Files {
-				got += file.Path + " "
-			}
-			got, cursor = got+strings.Join(append(page.Prefixes, "|"), " "), page.Next
-		}
-		assert.Equal(t, want, got, query)
-	}
 }

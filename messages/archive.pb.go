@@ -774,11 +774,12 @@ type LostPart struct {
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`              // log index from which the cluster's log differs
 	Committed     uint64                 `protobuf:"varint,2,opt,name=committed,proto3" json:"committed,omitempty"`    // entries up to here are known to be committed
 	Cluster       *ClusterRow            `protobuf:"bytes,3,opt,name=cluster,proto3" json:"cluster,omitempty"`         // as of committed
-	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file that was there, ascending
+	Paths         []uint64               `protobuf:"fixed64,4,rep,packed,name=paths,proto3" json:"paths,omitempty"`    // hashes of the tenant and path of every file and release that was there, ascending
 	Away          []*LostFile            `protobuf:"bytes,5,rep,name=away,proto3" json:"away,omitempty"`               // committed in that part; their content is not on this node
 	Unsure        []*LostFile            `protobuf:"bytes,6,rep,name=unsure,proto3" json:"unsure,omitempty"`           // removed by entries that are not known to be committed
 	Uploads       []*LostUpload          `protobuf:"bytes,71,rep,name=uploads,proto3" json:"uploads,omitempty"`        // all as of committed, and again as of the end of the log
 	Buckets       []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`        // all as of committed, then those that later entries have changed
+	Releases      []*ListedRelease       `protobuf:"bytes,9,rep,name=releases,proto3" json:"releases,omitempty"`       // published, changed or activated in that part
 	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
 	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
 	unknownFields protoimpl.UnknownFields
@@ -867,6 +868,13 @@ func (x *LostPart) GetUploads() []*LostUpload {
 func (x *LostPart) GetBuckets() []*NamedBucket {
 	if x != nil {
 		return x.Buckets
+	}
+	return nil
+}
+
+func (x *LostPart) GetReleases() []*ListedRelease {
+	if x != nil {
+		return x.Releases
 	}
 	return nil
 }
@@ -1074,7 +1082,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\x8e\x03\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xc5\x03\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +
@@ -1083,7 +1091,8 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\x04away\x18\x05 \x03(\v2\x14.tiercel.v1.LostFileR\x04away\x12,\n" +
 	"\x06unsure\x18\x06 \x03(\v2\x14.tiercel.v1.LostFileR\x06unsure\x120\n" +
 	"\auploads\x18G \x03(\v2\x16.tiercel.v1.LostUploadR\auploads\x121\n" +
-	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x12\x18\n" +
+	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x125\n" +
+	"\breleases\x18\t \x03(\v2\x19.tiercel.v1.ListedReleaseR\breleases\x12\x18\n" +
 	"\avolumes\x18\a \x03(\x04R\avolumes\x121\n" +
 	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"\x82\x01\n" +
 	"\n" +
@@ -1130,9 +1139,10 @@ var file_messages_archive_proto_goTypes = []any{
 	(*BackupPin)(nil),            // 17: tiercel.v1.BackupPin
 	(*ClusterRow)(nil),           // 18: tiercel.v1.ClusterRow
 	(*NamedBucket)(nil),          // 19: tiercel.v1.NamedBucket
-	(*NamedTenant)(nil),          // 20: tiercel.v1.NamedTenant
-	(*ListedUpload)(nil),         // 21: tiercel.v1.ListedUpload
-	(*FileRow)(nil),              // 22: tiercel.v1.FileRow
+	(*ListedRelease)(nil),        // 20: tiercel.v1.ListedRelease
+	(*NamedTenant)(nil),          // 21: tiercel.v1.NamedTenant
+	(*ListedUpload)(nil),         // 22: tiercel.v1.ListedUpload
+	(*FileRow)(nil),              // 23: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
 	14, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
@@ -1156,15 +1166,16 @@ var file_messages_archive_proto_depIdxs = []int32{
 	13, // 18: tiercel.v1.LostPart.unsure:type_name -> tiercel.v1.LostFile
 	12, // 19: tiercel.v1.LostPart.uploads:type_name -> tiercel.v1.LostUpload
 	19, // 20: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
-	20, // 21: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	21, // 22: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
-	13, // 23: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
-	22, // 24: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	20, // 21: tiercel.v1.LostPart.releases:type_name -> tiercel.v1.ListedRelease
+	21, // 22: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	22, // 23: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
+	13, // 24: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
+	23, // 25: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }

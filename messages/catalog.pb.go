@@ -79,20 +79,22 @@ func (ContentState) EnumDescriptor() ([]byte, []int) {
 type List_Of int32
 
 const (
-	List_FILES         List_Of = 0
-	List_VERSIONS      List_Of = 1  // all versions and delete markers, those of a path newest first
-	List_MOMENT        List_Of = 2  // the versions that were current at at_unix_us
-	List_RULES         List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
-	List_BUCKETS       List_Of = 70 // no files, but the buckets whose names have the prefix
-	List_UPLOADS       List_Of = 71 // no files, but the uploads of upload.bucket, or without `upload` all
-	List_PARTS         List_Of = 72 // the parts of `upload`, with their names as paths
-	List_LIFECYCLE     List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
-	List_EFFECT        List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES     List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
-	List_STAGINGS      List_Of = 80 // no files, but as prefixes the addresses of the staging areas below the prefix
-	List_RELEASES      List_Of = 7  // no files, but all releases of the directory `prefix`, newest first
-	List_RELEASE       List_Of = 8  // no files, but `release` of the deepest directory above `prefix` that has it
-	List_RELEASE_FILES List_Of = 9  // the files of `release` of release_directory, with the paths that users see
+	List_FILES               List_Of = 0
+	List_VERSIONS            List_Of = 1  // all versions and delete markers, those of a path newest first
+	List_MOMENT              List_Of = 2  // the versions that were current at at_unix_us
+	List_RULES               List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
+	List_BUCKETS             List_Of = 70 // no files, but the buckets whose names have the prefix
+	List_UPLOADS             List_Of = 71 // no files, but the uploads of upload.bucket, or without `upload` all
+	List_PARTS               List_Of = 72 // the parts of `upload`, with their names as paths
+	List_LIFECYCLE           List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
+	List_EFFECT              List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
+	List_DUE_MOVES           List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
+	List_STAGINGS            List_Of = 80 // no files, but as prefixes the addresses of the staging areas below the prefix
+	List_RELEASES            List_Of = 7  // no files, but all releases of the directory `prefix`, newest first
+	List_RELEASE             List_Of = 8  // no files, but `release` of the deepest directory above `prefix` that has it
+	List_RELEASE_FILES       List_Of = 9  // the files of `release` of release_directory, with the paths that users see
+	List_RELEASE_DIRECTORIES List_Of = 10 // no files, but as prefixes the first directories with releases at and below the prefix
+	List_RELEASE_ROWS        List_Of = 11 // no files, but the release rows of all directories
 )
 
 // Enum value maps for List_Of.
@@ -112,22 +114,26 @@ var (
 		7:  "RELEASES",
 		8:  "RELEASE",
 		9:  "RELEASE_FILES",
+		10: "RELEASE_DIRECTORIES",
+		11: "RELEASE_ROWS",
 	}
 	List_Of_value = map[string]int32{
-		"FILES":         0,
-		"VERSIONS":      1,
-		"MOMENT":        2,
-		"RULES":         3,
-		"BUCKETS":       70,
-		"UPLOADS":       71,
-		"PARTS":         72,
-		"LIFECYCLE":     4,
-		"EFFECT":        5,
-		"DUE_MOVES":     6,
-		"STAGINGS":      80,
-		"RELEASES":      7,
-		"RELEASE":       8,
-		"RELEASE_FILES": 9,
+		"FILES":               0,
+		"VERSIONS":            1,
+		"MOMENT":              2,
+		"RULES":               3,
+		"BUCKETS":             70,
+		"UPLOADS":             71,
+		"PARTS":               72,
+		"LIFECYCLE":           4,
+		"EFFECT":              5,
+		"DUE_MOVES":           6,
+		"STAGINGS":            80,
+		"RELEASES":            7,
+		"RELEASE":             8,
+		"RELEASE_FILES":       9,
+		"RELEASE_DIRECTORIES": 10,
+		"RELEASE_ROWS":        11,
 	}
 )
 
@@ -814,6 +820,7 @@ type ListReply struct {
 	Effect        *LifecycleEffect `protobuf:"bytes,11,opt,name=effect,proto3" json:"effect,omitempty"`
 	Moves         []*DueMove       `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
 	Releases      []*Release       `protobuf:"bytes,13,rep,name=releases,proto3" json:"releases,omitempty"`
+	ReleaseRows   []*ListedRelease `protobuf:"bytes,14,rep,name=release_rows,json=releaseRows,proto3" json:"release_rows,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -949,6 +956,13 @@ func (x *ListReply) GetMoves() []*DueMove {
 func (x *ListReply) GetReleases() []*Release {
 	if x != nil {
 		return x.Releases
+	}
+	return nil
+}
+
+func (x *ListReply) GetReleaseRows() []*ListedRelease {
+	if x != nil {
+		return x.ReleaseRows
 	}
 	return nil
 }
@@ -4981,7 +4995,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xc9\x05\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xf4\x05\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -4999,7 +5013,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
 	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xbf\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xea\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -5016,7 +5030,10 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\bSTAGINGS\x10P\x12\f\n" +
 	"\bRELEASES\x10\a\x12\v\n" +
 	"\aRELEASE\x10\b\x12\x11\n" +
-	"\rRELEASE_FILES\x10\t\"\xff\x04\n" +
+	"\rRELEASE_FILES\x10\t\x12\x17\n" +
+	"\x13RELEASE_DIRECTORIES\x10\n" +
+	"\x12\x10\n" +
+	"\fRELEASE_ROWS\x10\v\"\xbd\x05\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -5034,7 +5051,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	" \x03(\v2\x19.tiercel.v1.LifecycleRuleR\tlifecycle\x123\n" +
 	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
 	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
-	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\"\x7f\n" +
+	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\x12<\n" +
+	"\frelease_rows\x18\x0e \x03(\v2\x19.tiercel.v1.ListedReleaseR\vreleaseRows\"\x7f\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -5449,24 +5467,25 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*LifecycleEffect)(nil),      // 71: tiercel.v1.LifecycleEffect
 	(*DueMove)(nil),              // 72: tiercel.v1.DueMove
 	(*Release)(nil),              // 73: tiercel.v1.Release
-	(*LinkRef)(nil),              // 74: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 75: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 76: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 77: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),           // 78: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 79: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 80: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 81: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 82: tiercel.v1.Warning
-	(*EventPage)(nil),            // 83: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 84: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 85: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 86: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 87: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 88: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 89: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 90: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 91: tiercel.v1.ReaderPin
+	(*ListedRelease)(nil),        // 74: tiercel.v1.ListedRelease
+	(*LinkRef)(nil),              // 75: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 76: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 77: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 78: tiercel.v1.EventQuery
+	(*ClusterRow)(nil),           // 79: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 80: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 81: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 82: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 83: tiercel.v1.Warning
+	(*EventPage)(nil),            // 84: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 85: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 86: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 87: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 88: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 89: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 90: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 91: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 92: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5496,113 +5515,114 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	71,  // 24: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
 	72,  // 25: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
 	73,  // 26: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	62,  // 27: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60,  // 28: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	74,  // 29: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	75,  // 30: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 31: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 32: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	76,  // 33: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 34: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 35: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 36: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	13,  // 37: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	77,  // 38: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	14,  // 39: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	14,  // 40: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	59,  // 41: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	60,  // 42: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 43: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	78,  // 44: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	79,  // 45: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 46: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	80,  // 47: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	81,  // 48: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	82,  // 49: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	83,  // 50: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	84,  // 51: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	18,  // 52: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	16,  // 53: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	15,  // 54: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	85,  // 55: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	86,  // 56: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	87,  // 57: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	88,  // 58: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 59: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	21,  // 60: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	64,  // 61: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 62: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 63: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	23,  // 64: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	24,  // 65: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 66: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 67: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 68: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	27,  // 69: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	79,  // 70: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 71: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 72: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 73: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	19,  // 74: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	31,  // 75: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	89,  // 76: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	90,  // 77: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	89,  // 78: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 79: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 80: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 81: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 82: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 83: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 84: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 85: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	48,  // 86: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	78,  // 87: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 88: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 89: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 90: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	12,  // 91: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	51,  // 92: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	54,  // 93: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	20,  // 94: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	25,  // 95: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	28,  // 96: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	56,  // 97: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	10,  // 98: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	60,  // 99: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	50,  // 100: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 101: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 102: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 103: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	17,  // 104: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	52,  // 105: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	55,  // 106: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	22,  // 107: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	26,  // 108: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	29,  // 109: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	57,  // 110: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	11,  // 111: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	60,  // 112: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 113: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 114: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	53,  // 115: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	65,  // 116: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 117: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	91,  // 118: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 119: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 120: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 121: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 122: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 123: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 124: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 125: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	58,  // 126: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 127: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 128: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	129, // [129:129] is the sub-list for method output_type
-	129, // [129:129] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	74,  // 27: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
+	62,  // 28: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60,  // 29: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	75,  // 30: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	76,  // 31: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 32: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 33: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	77,  // 34: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 35: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 36: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 37: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	13,  // 38: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	78,  // 39: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	14,  // 40: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	14,  // 41: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	59,  // 42: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	60,  // 43: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 44: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	79,  // 45: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	80,  // 46: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 47: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	81,  // 48: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	82,  // 49: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	83,  // 50: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	84,  // 51: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	85,  // 52: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	18,  // 53: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	16,  // 54: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	15,  // 55: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	86,  // 56: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	87,  // 57: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	88,  // 58: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	89,  // 59: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 60: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	21,  // 61: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	64,  // 62: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 63: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 64: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	23,  // 65: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	24,  // 66: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 67: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 68: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 69: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	27,  // 70: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	80,  // 71: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 72: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 73: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 74: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	19,  // 75: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	31,  // 76: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	90,  // 77: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	91,  // 78: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	90,  // 79: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 80: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 81: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 82: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 83: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 84: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 85: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 86: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	48,  // 87: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	79,  // 88: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 89: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 90: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 91: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	12,  // 92: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	51,  // 93: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	54,  // 94: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	20,  // 95: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	25,  // 96: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	28,  // 97: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	56,  // 98: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	10,  // 99: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	60,  // 100: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	50,  // 101: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 102: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 103: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 104: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	17,  // 105: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	52,  // 106: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	55,  // 107: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	22,  // 108: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	26,  // 109: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	29,  // 110: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	57,  // 111: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	11,  // 112: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	60,  // 113: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 114: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 115: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	53,  // 116: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	65,  // 117: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 118: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	92,  // 119: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 120: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 121: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 122: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 123: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 124: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 125: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 126: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	58,  // 127: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 128: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 129: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	130, // [130:130] is the sub-list for method output_type
+	130, // [130:130] is the sub-list for method input_type
+	130, // [130:130] is the sub-list for extension type_name
+	130, // [130:130] is the sub-list for extension extendee
+	0,   // [0:130] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }

@@ -232,3 +232,11 @@ func (x *LogEntry) Command() (*Command, error) {
 	}
 	return cmd, nil
 }
+
+// Present reports whether the path of an entry, which may be nil, has a file or a release.
+func (x *LinkEntry) Present() bool { return x.GetRow() != nil || x.GetRelease() != nil }
+
+// ContentBytes returns the size of the file or the release of an entry.
+func (x *LinkEntry) ContentBytes() uint64 {
+	return x.GetRow().GetSizeBytes() + x.GetRelease().GetSizeBytes()
+}

@@ -869,6 +869,7 @@ type LinkEntry struct {
 	Lost          bool                   `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`  // the log says that content of the file is gone, or that all its copies are damaged
 	Pending       *LinkPending           `protobuf:"bytes,5,opt,name=pending,proto3" json:"pending,omitempty"`
 	MovedStamp    *LinkStamp             `protobuf:"bytes,6,opt,name=moved_stamp,json=movedStamp,proto3" json:"moved_stamp,omitempty"` // of the deletion at pending.moved_from, which is applied together with the file
+	Release       *Release               `protobuf:"bytes,7,opt,name=release,proto3" json:"release,omitempty"`                         // in place of row, if the path is the address of a release
 	Evicted       bool                   `protobuf:"varint,80,opt,name=evicted,proto3" json:"evicted,omitempty"`                       // there is no file, because this cluster has evicted the one with this stamp
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -942,6 +943,13 @@ func (x *LinkEntry) GetPending() *LinkPending {
 func (x *LinkEntry) GetMovedStamp() *LinkStamp {
 	if x != nil {
 		return x.MovedStamp
+	}
+	return nil
+}
+
+func (x *LinkEntry) GetRelease() *Release {
+	if x != nil {
+		return x.Release
 	}
 	return nil
 }
@@ -2423,7 +2431,7 @@ var File_messages_links_proto protoreflect.FileDescriptor
 const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"\x14messages/links.proto\x12\n" +
-	"tiercel.v1\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\"\xce\x04\n" +
+	"tiercel.v1\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\"\xce\x04\n" +
 	"\aLinkRow\x12+\n" +
 	"\x05scope\x18\x01 \x01(\v2\x15.tiercel.v1.LinkScopeR\x05scope\x12+\n" +
 	"\x05terms\x18\x02 \x01(\v2\x15.tiercel.v1.LinkTermsR\x05terms\x12\x12\n" +
@@ -2478,7 +2486,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
-	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\x8c\x02\n" +
+	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\xbb\x02\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2486,7 +2494,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\x04lost\x18\x04 \x01(\bR\x04lost\x121\n" +
 	"\apending\x18\x05 \x01(\v2\x17.tiercel.v1.LinkPendingR\apending\x126\n" +
 	"\vmoved_stamp\x18\x06 \x01(\v2\x15.tiercel.v1.LinkStampR\n" +
-	"movedStamp\x12\x18\n" +
+	"movedStamp\x12-\n" +
+	"\arelease\x18\a \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
 	"\aevicted\x18P \x01(\bR\aevicted\"\x86\x03\n" +
 	"\bLinkSite\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x1e\n" +
@@ -2692,6 +2701,7 @@ var file_messages_links_proto_goTypes = []any{
 	(*LinkStatus)(nil),   // 26: tiercel.v1.LinkStatus
 	(*FileRow)(nil),      // 27: tiercel.v1.FileRow
 	(*LinkStamp)(nil),    // 28: tiercel.v1.LinkStamp
+	(*Release)(nil),      // 29: tiercel.v1.Release
 }
 var file_messages_links_proto_depIdxs = []int32{
 	4,  // 0: tiercel.v1.LinkRow.scope:type_name -> tiercel.v1.LinkScope
@@ -2706,44 +2716,45 @@ var file_messages_links_proto_depIdxs = []int32{
 	28, // 9: tiercel.v1.LinkEntry.stamp:type_name -> tiercel.v1.LinkStamp
 	10, // 10: tiercel.v1.LinkEntry.pending:type_name -> tiercel.v1.LinkPending
 	28, // 11: tiercel.v1.LinkEntry.moved_stamp:type_name -> tiercel.v1.LinkStamp
-	9,  // 12: tiercel.v1.LinkSite.queues:type_name -> tiercel.v1.LinkBacklog
-	12, // 13: tiercel.v1.LinkReport.peer:type_name -> tiercel.v1.LinkSite
-	14, // 14: tiercel.v1.LinkReport.walk:type_name -> tiercel.v1.LinkWalk
-	12, // 15: tiercel.v1.LinkWalk.sites:type_name -> tiercel.v1.LinkSite
-	2,  // 16: tiercel.v1.LinkQuery.of:type_name -> tiercel.v1.LinkQuery.Of
-	0,  // 17: tiercel.v1.LinkQuery.queue:type_name -> tiercel.v1.LinkQueue
-	3,  // 18: tiercel.v1.LinkPage.link:type_name -> tiercel.v1.LinkRow
-	12, // 19: tiercel.v1.LinkPage.site:type_name -> tiercel.v1.LinkSite
-	11, // 20: tiercel.v1.LinkPage.entries:type_name -> tiercel.v1.LinkEntry
-	15, // 21: tiercel.v1.ChangeLink.ref:type_name -> tiercel.v1.LinkRef
-	3,  // 22: tiercel.v1.ChangeLink.create:type_name -> tiercel.v1.LinkRow
-	5,  // 23: tiercel.v1.ChangeLink.merge:type_name -> tiercel.v1.LinkTerms
-	8,  // 24: tiercel.v1.ChangeLink.dial:type_name -> tiercel.v1.LinkDial
-	13, // 25: tiercel.v1.ChangeLink.report:type_name -> tiercel.v1.LinkReport
-	19, // 26: tiercel.v1.ChangeLink.offer:type_name -> tiercel.v1.LinkEntries
-	19, // 27: tiercel.v1.ChangeLink.enqueue:type_name -> tiercel.v1.LinkEntries
-	20, // 28: tiercel.v1.ChangeLink.ack:type_name -> tiercel.v1.LinkAcks
-	11, // 29: tiercel.v1.LinkEntries.entries:type_name -> tiercel.v1.LinkEntry
-	21, // 30: tiercel.v1.LinkAcks.acks:type_name -> tiercel.v1.LinkAck
-	0,  // 31: tiercel.v1.LinkAck.queue:type_name -> tiercel.v1.LinkQueue
-	15, // 32: tiercel.v1.LinkCall.ref:type_name -> tiercel.v1.LinkRef
-	16, // 33: tiercel.v1.LinkCall.query:type_name -> tiercel.v1.LinkQuery
-	18, // 34: tiercel.v1.LinkCall.change:type_name -> tiercel.v1.ChangeLink
-	24, // 35: tiercel.v1.LinkCall.fetch:type_name -> tiercel.v1.LinkPieces
-	24, // 36: tiercel.v1.LinkCall.store:type_name -> tiercel.v1.LinkPieces
-	11, // 37: tiercel.v1.LinkCall.begin:type_name -> tiercel.v1.LinkEntry
-	11, // 38: tiercel.v1.LinkCall.finish:type_name -> tiercel.v1.LinkEntry
-	17, // 39: tiercel.v1.LinkAnswer.page:type_name -> tiercel.v1.LinkPage
-	25, // 40: tiercel.v1.LinkAnswer.pieces:type_name -> tiercel.v1.LinkPiece
-	25, // 41: tiercel.v1.LinkPieces.pieces:type_name -> tiercel.v1.LinkPiece
-	11, // 42: tiercel.v1.LinkPiece.entry:type_name -> tiercel.v1.LinkEntry
-	3,  // 43: tiercel.v1.LinkStatus.link:type_name -> tiercel.v1.LinkRow
-	9,  // 44: tiercel.v1.LinkStatus.backlog:type_name -> tiercel.v1.LinkBacklog
-	45, // [45:45] is the sub-list for method output_type
-	45, // [45:45] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	29, // 12: tiercel.v1.LinkEntry.release:type_name -> tiercel.v1.Release
+	9,  // 13: tiercel.v1.LinkSite.queues:type_name -> tiercel.v1.LinkBacklog
+	12, // 14: tiercel.v1.LinkReport.peer:type_name -> tiercel.v1.LinkSite
+	14, // 15: tiercel.v1.LinkReport.walk:type_name -> tiercel.v1.LinkWalk
+	12, // 16: tiercel.v1.LinkWalk.sites:type_name -> tiercel.v1.LinkSite
+	2,  // 17: tiercel.v1.LinkQuery.of:type_name -> tiercel.v1.LinkQuery.Of
+	0,  // 18: tiercel.v1.LinkQuery.queue:type_name -> tiercel.v1.LinkQueue
+	3,  // 19: tiercel.v1.LinkPage.link:type_name -> tiercel.v1.LinkRow
+	12, // 20: tiercel.v1.LinkPage.site:type_name -> tiercel.v1.LinkSite
+	11, // 21: tiercel.v1.LinkPage.entries:type_name -> tiercel.v1.LinkEntry
+	15, // 22: tiercel.v1.ChangeLink.ref:type_name -> tiercel.v1.LinkRef
+	3,  // 23: tiercel.v1.ChangeLink.create:type_name -> tiercel.v1.LinkRow
+	5,  // 24: tiercel.v1.ChangeLink.merge:type_name -> tiercel.v1.LinkTerms
+	8,  // 25: tiercel.v1.ChangeLink.dial:type_name -> tiercel.v1.LinkDial
+	13, // 26: tiercel.v1.ChangeLink.report:type_name -> tiercel.v1.LinkReport
+	19, // 27: tiercel.v1.ChangeLink.offer:type_name -> tiercel.v1.LinkEntries
+	19, // 28: tiercel.v1.ChangeLink.enqueue:type_name -> tiercel.v1.LinkEntries
+	20, // 29: tiercel.v1.ChangeLink.ack:type_name -> tiercel.v1.LinkAcks
+	11, // 30: tiercel.v1.LinkEntries.entries:type_name -> tiercel.v1.LinkEntry
+	21, // 31: tiercel.v1.LinkAcks.acks:type_name -> tiercel.v1.LinkAck
+	0,  // 32: tiercel.v1.LinkAck.queue:type_name -> tiercel.v1.LinkQueue
+	15, // 33: tiercel.v1.LinkCall.ref:type_name -> tiercel.v1.LinkRef
+	16, // 34: tiercel.v1.LinkCall.query:type_name -> tiercel.v1.LinkQuery
+	18, // 35: tiercel.v1.LinkCall.change:type_name -> tiercel.v1.ChangeLink
+	24, // 36: tiercel.v1.LinkCall.fetch:type_name -> tiercel.v1.LinkPieces
+	24, // 37: tiercel.v1.LinkCall.store:type_name -> tiercel.v1.LinkPieces
+	11, // 38: tiercel.v1.LinkCall.begin:type_name -> tiercel.v1.LinkEntry
+	11, // 39: tiercel.v1.LinkCall.finish:type_name -> tiercel.v1.LinkEntry
+	17, // 40: tiercel.v1.LinkAnswer.page:type_name -> tiercel.v1.LinkPage
+	25, // 41: tiercel.v1.LinkAnswer.pieces:type_name -> tiercel.v1.LinkPiece
+	25, // 42: tiercel.v1.LinkPieces.pieces:type_name -> tiercel.v1.LinkPiece
+	11, // 43: tiercel.v1.LinkPiece.entry:type_name -> tiercel.v1.LinkEntry
+	3,  // 44: tiercel.v1.LinkStatus.link:type_name -> tiercel.v1.LinkRow
+	9,  // 45: tiercel.v1.LinkStatus.backlog:type_name -> tiercel.v1.LinkBacklog
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_messages_links_proto_init() }
@@ -2752,6 +2763,7 @@ func file_messages_links_proto_init() {
 		return
 	}
 	file_messages_options_proto_init()
+	file_messages_releases_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_links_proto_msgTypes[15].OneofWrappers = []any{
 		(*ChangeLink_Create)(nil),

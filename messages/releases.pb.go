@@ -87,7 +87,7 @@ func (x ChangeRelease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ChangeRelease_Action.Descriptor instead.
 func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{3, 0}
+	return file_messages_releases_proto_rawDescGZIP(), []int{5, 0}
 }
 
 type ActivationRow_Pass int32
@@ -148,13 +148,13 @@ func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActivationRow_Pass.Descriptor instead.
 func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{4, 0}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6, 0}
 }
 
-// Release describes one release. It is stored as hidden metadata of a file row (cluster/release).
+// Release describes one release.
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"` // with "/" at its end
+	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"` // not stored; with "/" at its end
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"` // 40 hex digits, unique to the command that published it
 	CreatedUnixMs int64                  `protobuf:"varint,4,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
@@ -284,6 +284,136 @@ func (x *Release) GetDeleted() bool {
 	return false
 }
 
+// release directory row: N/<tenant>\0<directory>. It owns the directory's release rows, and ends with the last one.
+type ReleaseDirectoryRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Current       string                 `protobuf:"bytes,1,opt,name=current,proto3" json:"current,omitempty"` // name of the current release; empty: none
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	SinceUnixMs   int64                  `protobuf:"varint,3,opt,name=since_unix_ms,json=sinceUnixMs,proto3" json:"since_unix_ms,omitempty"` // log index and time at which `current` was set
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseDirectoryRow) Reset() {
+	*x = ReleaseDirectoryRow{}
+	mi := &file_messages_releases_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseDirectoryRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseDirectoryRow) ProtoMessage() {}
+
+func (x *ReleaseDirectoryRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseDirectoryRow.ProtoReflect.Descriptor instead.
+func (*ReleaseDirectoryRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReleaseDirectoryRow) GetCurrent() string {
+	if x != nil {
+		return x.Current
+	}
+	return ""
+}
+
+func (x *ReleaseDirectoryRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ReleaseDirectoryRow) GetSinceUnixMs() int64 {
+	if x != nil {
+		return x.SinceUnixMs
+	}
+	return 0
+}
+
+// release id row: L/<tenant>\0<directory>\0<id>. It owns the files of a release, and outlives its name while leased.
+type ReleaseIDRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Leases        []*ReleaseLease        `protobuf:"bytes,2,rep,name=leases,proto3" json:"leases,omitempty"`
+	Deleted       *Release               `protobuf:"bytes,3,opt,name=deleted,proto3" json:"deleted,omitempty"`                       // the release, once it has lost its name
+	DeletedMs     uint64                 `protobuf:"varint,4,opt,name=deleted_ms,json=deletedMs,proto3" json:"deleted_ms,omitempty"` // when that was, on the clock of ExpiryRow
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseIDRow) Reset() {
+	*x = ReleaseIDRow{}
+	mi := &file_messages_releases_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseIDRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseIDRow) ProtoMessage() {}
+
+func (x *ReleaseIDRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_releases_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseIDRow.ProtoReflect.Descriptor instead.
+func (*ReleaseIDRow) Descriptor() ([]byte, []int) {
+	return file_messages_releases_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ReleaseIDRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ReleaseIDRow) GetLeases() []*ReleaseLease {
+	if x != nil {
+		return x.Leases
+	}
+	return nil
+}
+
+func (x *ReleaseIDRow) GetDeleted() *Release {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *ReleaseIDRow) GetDeletedMs() uint64 {
+	if x != nil {
+		return x.DeletedMs
+	}
+	return 0
+}
+
 // ReleaseLease keeps a deleted release readable until ends_ms on the clock of ExpiryRow.
 type ReleaseLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -295,7 +425,7 @@ type ReleaseLease struct {
 
 func (x *ReleaseLease) Reset() {
 	*x = ReleaseLease{}
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +437,7 @@ func (x *ReleaseLease) String() string {
 func (*ReleaseLease) ProtoMessage() {}
 
 func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[1]
+	mi := &file_messages_releases_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +450,7 @@ func (x *ReleaseLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseLease.ProtoReflect.Descriptor instead.
 func (*ReleaseLease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{1}
+	return file_messages_releases_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReleaseLease) GetId() uint64 {
@@ -349,7 +479,7 @@ type SharedChargeRow struct {
 
 func (x *SharedChargeRow) Reset() {
 	*x = SharedChargeRow{}
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -361,7 +491,7 @@ func (x *SharedChargeRow) String() string {
 func (*SharedChargeRow) ProtoMessage() {}
 
 func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[2]
+	mi := &file_messages_releases_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -374,7 +504,7 @@ func (x *SharedChargeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedChargeRow.ProtoReflect.Descriptor instead.
 func (*SharedChargeRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{2}
+	return file_messages_releases_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SharedChargeRow) GetRows() uint64 {
@@ -411,7 +541,7 @@ type ChangeRelease struct {
 
 func (x *ChangeRelease) Reset() {
 	*x = ChangeRelease{}
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +553,7 @@ func (x *ChangeRelease) String() string {
 func (*ChangeRelease) ProtoMessage() {}
 
 func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[3]
+	mi := &file_messages_releases_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +566,7 @@ func (x *ChangeRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRelease.ProtoReflect.Descriptor instead.
 func (*ChangeRelease) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{3}
+	return file_messages_releases_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ChangeRelease) GetTenant() string {
@@ -536,7 +666,7 @@ type ActivationRow struct {
 
 func (x *ActivationRow) Reset() {
 	*x = ActivationRow{}
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -548,7 +678,7 @@ func (x *ActivationRow) String() string {
 func (*ActivationRow) ProtoMessage() {}
 
 func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[4]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -561,7 +691,7 @@ func (x *ActivationRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
 func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{4}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ActivationRow) GetRequest() *ChangeRelease {
@@ -651,7 +781,7 @@ type DroppedReleaseRow struct {
 
 func (x *DroppedReleaseRow) Reset() {
 	*x = DroppedReleaseRow{}
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -663,7 +793,7 @@ func (x *DroppedReleaseRow) String() string {
 func (*DroppedReleaseRow) ProtoMessage() {}
 
 func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[5]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -676,7 +806,7 @@ func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
 func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{5}
+	return file_messages_releases_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DroppedReleaseRow) GetCursor() string {
@@ -699,7 +829,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +841,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[6]
+	mi := &file_messages_releases_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +854,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6}
+	return file_messages_releases_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -775,7 +905,17 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x06staged\x18\n" +
 	" \x01(\tR\x06staged\x12\x18\n" +
 	"\acurrent\x18\v \x01(\bR\acurrent\x12\x18\n" +
-	"\adeleted\x18\f \x01(\bR\adeleted\"7\n" +
+	"\adeleted\x18\f \x01(\bR\adeleted\"m\n" +
+	"\x13ReleaseDirectoryRow\x12\x18\n" +
+	"\acurrent\x18\x01 \x01(\tR\acurrent\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\"\n" +
+	"\rsince_unix_ms\x18\x03 \x01(\x03R\vsinceUnixMs\"\xa2\x01\n" +
+	"\fReleaseIDRow\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x120\n" +
+	"\x06leases\x18\x02 \x03(\v2\x18.tiercel.v1.ReleaseLeaseR\x06leases\x12-\n" +
+	"\adeleted\x18\x03 \x01(\v2\x13.tiercel.v1.ReleaseR\adeleted\x12\x1d\n" +
+	"\n" +
+	"deleted_ms\x18\x04 \x01(\x04R\tdeletedMs\"7\n" +
 	"\fReleaseLease\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x17\n" +
 	"\aends_ms\x18\x02 \x01(\x04R\x06endsMs\";\n" +
@@ -851,28 +991,32 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_messages_releases_proto_goTypes = []any{
-	(ChangeRelease_Action)(0), // 0: tiercel.v1.ChangeRelease.Action
-	(ActivationRow_Pass)(0),   // 1: tiercel.v1.ActivationRow.Pass
-	(*Release)(nil),           // 2: tiercel.v1.Release
-	(*ReleaseLease)(nil),      // 3: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),   // 4: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),     // 5: tiercel.v1.ChangeRelease
-	(*ActivationRow)(nil),     // 6: tiercel.v1.ActivationRow
-	(*DroppedReleaseRow)(nil), // 7: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),     // 8: tiercel.v1.MoveDirectory
+	(ChangeRelease_Action)(0),   // 0: tiercel.v1.ChangeRelease.Action
+	(ActivationRow_Pass)(0),     // 1: tiercel.v1.ActivationRow.Pass
+	(*Release)(nil),             // 2: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil), // 3: tiercel.v1.ReleaseDirectoryRow
+	(*ReleaseIDRow)(nil),        // 4: tiercel.v1.ReleaseIDRow
+	(*ReleaseLease)(nil),        // 5: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 6: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 7: tiercel.v1.ChangeRelease
+	(*ActivationRow)(nil),       // 8: tiercel.v1.ActivationRow
+	(*DroppedReleaseRow)(nil),   // 9: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 10: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	0, // 0: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	5, // 1: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	2, // 2: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	1, // 3: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	5, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
+	2, // 1: tiercel.v1.ReleaseIDRow.deleted:type_name -> tiercel.v1.Release
+	0, // 2: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
+	7, // 3: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	2, // 4: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	1, // 5: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -880,14 +1024,14 @@ func file_messages_releases_proto_init() {
 	if File_messages_releases_proto != nil {
 		return
 	}
-	file_messages_releases_proto_msgTypes[3].OneofWrappers = []any{}
+	file_messages_releases_proto_msgTypes[5].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

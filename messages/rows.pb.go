@@ -352,7 +352,7 @@ func (x StagingRow_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StagingRow_State.Descriptor instead.
 func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{40, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{42, 0}
 }
 
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
@@ -952,8 +952,7 @@ type FileRow struct {
 	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	Lock             *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                                    // empty: it has no retention and never had a hold
 	// Id of the SharedChargeRow that is charged for the content in place of this row; 0: none.
-	SharedCharge  uint64          `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
-	Leases        []*ReleaseLease `protobuf:"bytes,62,rep,name=leases,proto3" json:"leases,omitempty"` // only in the id row of a release
+	SharedCharge  uint64 `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1168,13 +1167,6 @@ func (x *FileRow) GetSharedCharge() uint64 {
 		return x.SharedCharge
 	}
 	return 0
-}
-
-func (x *FileRow) GetLeases() []*ReleaseLease {
-	if x != nil {
-		return x.Leases
-	}
-	return nil
 }
 
 // Hashes of a file's content that a server has computed or verified. Each may be empty.
@@ -1518,6 +1510,136 @@ func (x *LinkStamp) GetWasCurrent() bool {
 	return false
 }
 
+// release row: R/<tenant>\0<address of the release>. The record of a release that has a name.
+type ReleaseRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Release       *Release               `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	LinkStamp     *LinkStamp             `protobuf:"bytes,3,opt,name=link_stamp,json=linkStamp,proto3" json:"link_stamp,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReleaseRow) Reset() {
+	*x = ReleaseRow{}
+	mi := &file_messages_rows_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReleaseRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReleaseRow) ProtoMessage() {}
+
+func (x *ReleaseRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReleaseRow.ProtoReflect.Descriptor instead.
+func (*ReleaseRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ReleaseRow) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *ReleaseRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ReleaseRow) GetLinkStamp() *LinkStamp {
+	if x != nil {
+		return x.LinkStamp
+	}
+	return nil
+}
+
+// ListedRelease is a release row with its owner.
+type ListedRelease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Directory     string                 `protobuf:"bytes,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	Row           *ReleaseRow            `protobuf:"bytes,3,opt,name=row,proto3" json:"row,omitempty"`
+	Owner         *ReleaseDirectoryRow   `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedRelease) Reset() {
+	*x = ListedRelease{}
+	mi := &file_messages_rows_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedRelease) ProtoMessage() {}
+
+func (x *ListedRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedRelease.ProtoReflect.Descriptor instead.
+func (*ListedRelease) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ListedRelease) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ListedRelease) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *ListedRelease) GetRow() *ReleaseRow {
+	if x != nil {
+		return x.Row
+	}
+	return nil
+}
+
+func (x *ListedRelease) GetOwner() *ReleaseDirectoryRow {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
 // manifest row: m/<manifest 16 hex>/<chunk 8 hex>: up to ManifestChunkExtents extents
 // share row: M/<manifest 16 hex> -> how many file rows have the manifest, less one, 16 hex
 type ManifestRow struct {
@@ -1529,7 +1651,7 @@ type ManifestRow struct {
 
 func (x *ManifestRow) Reset() {
 	*x = ManifestRow{}
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1663,7 @@ func (x *ManifestRow) String() string {
 func (*ManifestRow) ProtoMessage() {}
 
 func (x *ManifestRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[12]
+	mi := &file_messages_rows_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1676,7 @@ func (x *ManifestRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManifestRow.ProtoReflect.Descriptor instead.
 func (*ManifestRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{12}
+	return file_messages_rows_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ManifestRow) GetExtents() []*Extent {
@@ -1583,7 +1705,7 @@ type VolumeMember struct {
 
 func (x *VolumeMember) Reset() {
 	*x = VolumeMember{}
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1717,7 @@ func (x *VolumeMember) String() string {
 func (*VolumeMember) ProtoMessage() {}
 
 func (x *VolumeMember) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[13]
+	mi := &file_messages_rows_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1730,7 @@ func (x *VolumeMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMember.ProtoReflect.Descriptor instead.
 func (*VolumeMember) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{13}
+	return file_messages_rows_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *VolumeMember) GetNode() string {
@@ -1699,7 +1821,7 @@ type LostRange struct {
 
 func (x *LostRange) Reset() {
 	*x = LostRange{}
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1711,7 +1833,7 @@ func (x *LostRange) String() string {
 func (*LostRange) ProtoMessage() {}
 
 func (x *LostRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[14]
+	mi := &file_messages_rows_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1724,7 +1846,7 @@ func (x *LostRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LostRange.ProtoReflect.Descriptor instead.
 func (*LostRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{14}
+	return file_messages_rows_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LostRange) GetFrom() uint64 {
@@ -1784,7 +1906,7 @@ type VolumeRow struct {
 
 func (x *VolumeRow) Reset() {
 	*x = VolumeRow{}
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1918,7 @@ func (x *VolumeRow) String() string {
 func (*VolumeRow) ProtoMessage() {}
 
 func (x *VolumeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[15]
+	mi := &file_messages_rows_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1931,7 @@ func (x *VolumeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRow.ProtoReflect.Descriptor instead.
 func (*VolumeRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{15}
+	return file_messages_rows_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *VolumeRow) GetId() uint64 {
@@ -1991,7 +2113,7 @@ type TenantRow struct {
 
 func (x *TenantRow) Reset() {
 	*x = TenantRow{}
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2125,7 @@ func (x *TenantRow) String() string {
 func (*TenantRow) ProtoMessage() {}
 
 func (x *TenantRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[16]
+	mi := &file_messages_rows_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2138,7 @@ func (x *TenantRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantRow.ProtoReflect.Descriptor instead.
 func (*TenantRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{16}
+	return file_messages_rows_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TenantRow) GetUsedBytes() int64 {
@@ -2093,7 +2215,7 @@ type FileLimit struct {
 
 func (x *FileLimit) Reset() {
 	*x = FileLimit{}
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2227,7 @@ func (x *FileLimit) String() string {
 func (*FileLimit) ProtoMessage() {}
 
 func (x *FileLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[17]
+	mi := &file_messages_rows_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2240,7 @@ func (x *FileLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FileLimit.ProtoReflect.Descriptor instead.
 func (*FileLimit) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{17}
+	return file_messages_rows_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *FileLimit) GetFiles() int64 {
@@ -2149,7 +2271,7 @@ type VersionClock struct {
 
 func (x *VersionClock) Reset() {
 	*x = VersionClock{}
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2283,7 @@ func (x *VersionClock) String() string {
 func (*VersionClock) ProtoMessage() {}
 
 func (x *VersionClock) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[18]
+	mi := &file_messages_rows_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2296,7 @@ func (x *VersionClock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionClock.ProtoReflect.Descriptor instead.
 func (*VersionClock) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{18}
+	return file_messages_rows_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VersionClock) GetNewestStamp() uint64 {
@@ -2216,7 +2338,7 @@ type ClockSpan struct {
 
 func (x *ClockSpan) Reset() {
 	*x = ClockSpan{}
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2350,7 @@ func (x *ClockSpan) String() string {
 func (*ClockSpan) ProtoMessage() {}
 
 func (x *ClockSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[19]
+	mi := &file_messages_rows_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2363,7 @@ func (x *ClockSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockSpan.ProtoReflect.Descriptor instead.
 func (*ClockSpan) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{19}
+	return file_messages_rows_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ClockSpan) GetFirst() uint64 {
@@ -2275,7 +2397,7 @@ type VersioningRow struct {
 
 func (x *VersioningRow) Reset() {
 	*x = VersioningRow{}
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2287,7 +2409,7 @@ func (x *VersioningRow) String() string {
 func (*VersioningRow) ProtoMessage() {}
 
 func (x *VersioningRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[20]
+	mi := &file_messages_rows_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2300,7 +2422,7 @@ func (x *VersioningRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersioningRow.ProtoReflect.Descriptor instead.
 func (*VersioningRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{20}
+	return file_messages_rows_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VersioningRow) GetPrefix() string {
@@ -2349,7 +2471,7 @@ type ExpiredRow struct {
 
 func (x *ExpiredRow) Reset() {
 	*x = ExpiredRow{}
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2483,7 @@ func (x *ExpiredRow) String() string {
 func (*ExpiredRow) ProtoMessage() {}
 
 func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[21]
+	mi := &file_messages_rows_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2496,7 @@ func (x *ExpiredRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow.ProtoReflect.Descriptor instead.
 func (*ExpiredRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ExpiredRow) GetGaps() []*ExpiredRow_Gap {
@@ -2407,7 +2529,7 @@ type ExpiryRow struct {
 
 func (x *ExpiryRow) Reset() {
 	*x = ExpiryRow{}
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2419,7 +2541,7 @@ func (x *ExpiryRow) String() string {
 func (*ExpiryRow) ProtoMessage() {}
 
 func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[22]
+	mi := &file_messages_rows_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2432,7 +2554,7 @@ func (x *ExpiryRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiryRow.ProtoReflect.Descriptor instead.
 func (*ExpiryRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{22}
+	return file_messages_rows_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExpiryRow) GetRunningMs() uint64 {
@@ -2497,7 +2619,7 @@ type SessionRow struct {
 
 func (x *SessionRow) Reset() {
 	*x = SessionRow{}
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2509,7 +2631,7 @@ func (x *SessionRow) String() string {
 func (*SessionRow) ProtoMessage() {}
 
 func (x *SessionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[23]
+	mi := &file_messages_rows_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2522,7 +2644,7 @@ func (x *SessionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRow.ProtoReflect.Descriptor instead.
 func (*SessionRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{23}
+	return file_messages_rows_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SessionRow) GetNode() string {
@@ -2563,7 +2685,7 @@ type SessionResult struct {
 
 func (x *SessionResult) Reset() {
 	*x = SessionResult{}
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2575,7 +2697,7 @@ func (x *SessionResult) String() string {
 func (*SessionResult) ProtoMessage() {}
 
 func (x *SessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[24]
+	mi := &file_messages_rows_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2588,7 +2710,7 @@ func (x *SessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResult.ProtoReflect.Descriptor instead.
 func (*SessionResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{24}
+	return file_messages_rows_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SessionResult) GetSequence() uint64 {
@@ -2619,7 +2741,7 @@ type UploadRow struct {
 
 func (x *UploadRow) Reset() {
 	*x = UploadRow{}
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +2753,7 @@ func (x *UploadRow) String() string {
 func (*UploadRow) ProtoMessage() {}
 
 func (x *UploadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[25]
+	mi := &file_messages_rows_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +2766,7 @@ func (x *UploadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadRow.ProtoReflect.Descriptor instead.
 func (*UploadRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{25}
+	return file_messages_rows_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *UploadRow) GetSession() uint64 {
@@ -2695,7 +2817,7 @@ type IdempotencyRow struct {
 
 func (x *IdempotencyRow) Reset() {
 	*x = IdempotencyRow{}
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +2829,7 @@ func (x *IdempotencyRow) String() string {
 func (*IdempotencyRow) ProtoMessage() {}
 
 func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[26]
+	mi := &file_messages_rows_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +2842,7 @@ func (x *IdempotencyRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *IdempotencyRow) GetKey() string {
@@ -2772,7 +2894,7 @@ type WorkerRow struct {
 
 func (x *WorkerRow) Reset() {
 	*x = WorkerRow{}
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2784,7 +2906,7 @@ func (x *WorkerRow) String() string {
 func (*WorkerRow) ProtoMessage() {}
 
 func (x *WorkerRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[27]
+	mi := &file_messages_rows_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2797,7 +2919,7 @@ func (x *WorkerRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerRow.ProtoReflect.Descriptor instead.
 func (*WorkerRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{27}
+	return file_messages_rows_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *WorkerRow) GetAddress() string {
@@ -2941,7 +3063,7 @@ type WorkerTransition struct {
 
 func (x *WorkerTransition) Reset() {
 	*x = WorkerTransition{}
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2953,7 +3075,7 @@ func (x *WorkerTransition) String() string {
 func (*WorkerTransition) ProtoMessage() {}
 
 func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[28]
+	mi := &file_messages_rows_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2966,7 +3088,7 @@ func (x *WorkerTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkerTransition.ProtoReflect.Descriptor instead.
 func (*WorkerTransition) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{28}
+	return file_messages_rows_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WorkerTransition) GetFrom() WorkerState {
@@ -3052,7 +3174,7 @@ type ClusterRow struct {
 
 func (x *ClusterRow) Reset() {
 	*x = ClusterRow{}
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3064,7 +3186,7 @@ func (x *ClusterRow) String() string {
 func (*ClusterRow) ProtoMessage() {}
 
 func (x *ClusterRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[29]
+	mi := &file_messages_rows_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3077,7 +3199,7 @@ func (x *ClusterRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRow.ProtoReflect.Descriptor instead.
 func (*ClusterRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{29}
+	return file_messages_rows_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ClusterRow) GetClusterId() string {
@@ -3269,7 +3391,7 @@ type MaintenanceRow struct {
 
 func (x *MaintenanceRow) Reset() {
 	*x = MaintenanceRow{}
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3403,7 @@ func (x *MaintenanceRow) String() string {
 func (*MaintenanceRow) ProtoMessage() {}
 
 func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[30]
+	mi := &file_messages_rows_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3416,7 @@ func (x *MaintenanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MaintenanceRow.ProtoReflect.Descriptor instead.
 func (*MaintenanceRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{30}
+	return file_messages_rows_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *MaintenanceRow) GetHost() string {
@@ -3342,7 +3464,7 @@ type TermStart struct {
 
 func (x *TermStart) Reset() {
 	*x = TermStart{}
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3354,7 +3476,7 @@ func (x *TermStart) String() string {
 func (*TermStart) ProtoMessage() {}
 
 func (x *TermStart) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[31]
+	mi := &file_messages_rows_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3367,7 +3489,7 @@ func (x *TermStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TermStart.ProtoReflect.Descriptor instead.
 func (*TermStart) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{31}
+	return file_messages_rows_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TermStart) GetTerm() uint64 {
@@ -3412,7 +3534,7 @@ type LicenseRow struct {
 
 func (x *LicenseRow) Reset() {
 	*x = LicenseRow{}
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3546,7 @@ func (x *LicenseRow) String() string {
 func (*LicenseRow) ProtoMessage() {}
 
 func (x *LicenseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[32]
+	mi := &file_messages_rows_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3559,7 @@ func (x *LicenseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LicenseRow.ProtoReflect.Descriptor instead.
 func (*LicenseRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{32}
+	return file_messages_rows_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *LicenseRow) GetId() string {
@@ -3562,7 +3684,7 @@ type VolumeRange struct {
 
 func (x *VolumeRange) Reset() {
 	*x = VolumeRange{}
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3574,7 +3696,7 @@ func (x *VolumeRange) String() string {
 func (*VolumeRange) ProtoMessage() {}
 
 func (x *VolumeRange) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[33]
+	mi := &file_messages_rows_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3587,7 +3709,7 @@ func (x *VolumeRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRange.ProtoReflect.Descriptor instead.
 func (*VolumeRange) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{33}
+	return file_messages_rows_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VolumeRange) GetFrom() uint64 {
@@ -3632,7 +3754,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3766,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[34]
+	mi := &file_messages_rows_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3779,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{34}
+	return file_messages_rows_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -3822,7 +3944,7 @@ type JobRow struct {
 
 func (x *JobRow) Reset() {
 	*x = JobRow{}
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +3956,7 @@ func (x *JobRow) String() string {
 func (*JobRow) ProtoMessage() {}
 
 func (x *JobRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[35]
+	mi := &file_messages_rows_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +3969,7 @@ func (x *JobRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRow.ProtoReflect.Descriptor instead.
 func (*JobRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{35}
+	return file_messages_rows_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *JobRow) GetId() uint64 {
@@ -3995,7 +4117,7 @@ type JobQuarantine struct {
 
 func (x *JobQuarantine) Reset() {
 	*x = JobQuarantine{}
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4129,7 @@ func (x *JobQuarantine) String() string {
 func (*JobQuarantine) ProtoMessage() {}
 
 func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[36]
+	mi := &file_messages_rows_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4142,7 @@ func (x *JobQuarantine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobQuarantine.ProtoReflect.Descriptor instead.
 func (*JobQuarantine) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{36}
+	return file_messages_rows_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *JobQuarantine) GetVolume() uint64 {
@@ -4057,7 +4179,7 @@ type StormBrake struct {
 
 func (x *StormBrake) Reset() {
 	*x = StormBrake{}
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4069,7 +4191,7 @@ func (x *StormBrake) String() string {
 func (*StormBrake) ProtoMessage() {}
 
 func (x *StormBrake) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[37]
+	mi := &file_messages_rows_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4082,7 +4204,7 @@ func (x *StormBrake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StormBrake.ProtoReflect.Descriptor instead.
 func (*StormBrake) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{37}
+	return file_messages_rows_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StormBrake) GetEngaged() bool {
@@ -4128,7 +4250,7 @@ type TierRow struct {
 
 func (x *TierRow) Reset() {
 	*x = TierRow{}
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4140,7 +4262,7 @@ func (x *TierRow) String() string {
 func (*TierRow) ProtoMessage() {}
 
 func (x *TierRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[38]
+	mi := &file_messages_rows_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4153,7 +4275,7 @@ func (x *TierRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierRow.ProtoReflect.Descriptor instead.
 func (*TierRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{38}
+	return file_messages_rows_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TierRow) GetTier() uint32 {
@@ -4229,7 +4351,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4241,7 +4363,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[39]
+	mi := &file_messages_rows_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4254,7 +4376,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{39}
+	return file_messages_rows_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *CommandResult) GetCode() string {
@@ -4374,7 +4496,7 @@ type StagingRow struct {
 
 func (x *StagingRow) Reset() {
 	*x = StagingRow{}
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4386,7 +4508,7 @@ func (x *StagingRow) String() string {
 func (*StagingRow) ProtoMessage() {}
 
 func (x *StagingRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[40]
+	mi := &file_messages_rows_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4399,7 +4521,7 @@ func (x *StagingRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagingRow.ProtoReflect.Descriptor instead.
 func (*StagingRow) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{40}
+	return file_messages_rows_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StagingRow) GetState() StagingRow_State {
@@ -4426,7 +4548,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4438,7 +4560,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[42]
+	mi := &file_messages_rows_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4601,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4491,7 +4613,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[43]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4504,7 +4626,7 @@ func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExpiredRow_Gap.ProtoReflect.Descriptor instead.
 func (*ExpiredRow_Gap) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{21, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{23, 0}
 }
 
 func (x *ExpiredRow_Gap) GetPrefix() []byte {
@@ -4542,7 +4664,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4554,7 +4676,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4567,7 +4689,7 @@ func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdempotencyRow_Write.ProtoReflect.Descriptor instead.
 func (*IdempotencyRow_Write) Descriptor() ([]byte, []int) {
-	return file_messages_rows_proto_rawDescGZIP(), []int{26, 0}
+	return file_messages_rows_proto_rawDescGZIP(), []int{28, 0}
 }
 
 func (x *IdempotencyRow_Write) GetItem() uint32 {
@@ -4670,7 +4792,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xa4\b\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xf2\a\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -4702,8 +4824,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x12*\n" +
 	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12#\n" +
-	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x120\n" +
-	"\x06leases\x18> \x03(\v2\x18.tiercel.v1.ReleaseLeaseR\x06leases\x1a7\n" +
+	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x01\n" +
@@ -4743,7 +4864,18 @@ const file_messages_rows_proto_rawDesc = "" +
 	"wasCurrent\x1a7\n" +
 	"\x04Seen\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\x06R\x06origin\x12\x17\n" +
-	"\atime_us\x18\x02 \x01(\x04R\x06timeUs\";\n" +
+	"\atime_us\x18\x02 \x01(\x04R\x06timeUs\"\x8b\x01\n" +
+	"\n" +
+	"ReleaseRow\x12-\n" +
+	"\arelease\x18\x01 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x124\n" +
+	"\n" +
+	"link_stamp\x18\x03 \x01(\v2\x15.tiercel.v1.LinkStampR\tlinkStamp\"\xa6\x01\n" +
+	"\rListedRelease\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\tR\tdirectory\x12(\n" +
+	"\x03row\x18\x03 \x01(\v2\x16.tiercel.v1.ReleaseRowR\x03row\x125\n" +
+	"\x05owner\x18\x04 \x01(\v2\x1f.tiercel.v1.ReleaseDirectoryRowR\x05owner\";\n" +
 	"\vManifestRow\x12,\n" +
 	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xaf\x02\n" +
 	"\fVolumeMember\x12\x12\n" +
@@ -5152,7 +5284,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -5172,44 +5304,46 @@ var file_messages_rows_proto_goTypes = []any{
 	(*ObjectLock)(nil),           // 15: tiercel.v1.ObjectLock
 	(*LockRule)(nil),             // 16: tiercel.v1.LockRule
 	(*LinkStamp)(nil),            // 17: tiercel.v1.LinkStamp
-	(*ManifestRow)(nil),          // 18: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 19: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 20: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 21: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 22: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 23: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 24: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 25: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 26: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 27: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 28: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 29: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 30: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 31: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 32: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 33: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 34: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 35: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 36: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 37: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 38: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 39: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 40: tiercel.v1.Settings
-	(*JobRow)(nil),               // 41: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 42: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 43: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 44: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 45: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 46: tiercel.v1.StagingRow
-	nil,                          // 47: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 48: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 49: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 50: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 51: tiercel.v1.CommandResult.DetailsEntry
-	(*ReleaseLease)(nil),         // 52: tiercel.v1.ReleaseLease
-	(*LifecycleTotals)(nil),      // 53: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 54: tiercel.v1.BackupPin
-	(*Release)(nil),              // 55: tiercel.v1.Release
+	(*ReleaseRow)(nil),           // 18: tiercel.v1.ReleaseRow
+	(*ListedRelease)(nil),        // 19: tiercel.v1.ListedRelease
+	(*ManifestRow)(nil),          // 20: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 21: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 22: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 23: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 24: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 25: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 26: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 27: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 28: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 29: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 30: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 31: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 32: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 33: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 34: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 35: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 36: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 37: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 38: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 39: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 40: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 41: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 42: tiercel.v1.Settings
+	(*JobRow)(nil),               // 43: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 44: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 45: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 46: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 47: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 48: tiercel.v1.StagingRow
+	nil,                          // 49: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 50: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 51: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 52: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 53: tiercel.v1.CommandResult.DetailsEntry
+	(*Release)(nil),              // 54: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 55: tiercel.v1.ReleaseDirectoryRow
+	(*LifecycleTotals)(nil),      // 56: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 57: tiercel.v1.BackupPin
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	6,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -5218,55 +5352,58 @@ var file_messages_rows_proto_depIdxs = []int32{
 	10, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	8,  // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
 	12, // 5: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	47, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	49, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	14, // 7: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	17, // 8: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	15, // 9: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	52, // 10: tiercel.v1.FileRow.leases:type_name -> tiercel.v1.ReleaseLease
-	48, // 11: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	17, // 12: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	12, // 13: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 14: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	19, // 15: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	20, // 16: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	39, // 17: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	39, // 18: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	24, // 19: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	23, // 20: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	25, // 21: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 22: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	16, // 23: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	49, // 24: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	25, // 25: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	53, // 26: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	53, // 27: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	30, // 28: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	45, // 29: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	50, // 30: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 31: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	34, // 32: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 33: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 34: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	44, // 35: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	43, // 36: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	40, // 37: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	38, // 38: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	39, // 39: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	37, // 40: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	39, // 41: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	54, // 42: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	36, // 43: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 44: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 45: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	42, // 46: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	51, // 47: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	55, // 48: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 49: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	50, // 10: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	17, // 11: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	54, // 12: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	17, // 13: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	18, // 14: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	55, // 15: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	12, // 16: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 17: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	21, // 18: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	22, // 19: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	41, // 20: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	41, // 21: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	26, // 22: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	25, // 23: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	27, // 24: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 25: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	16, // 26: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	51, // 27: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	27, // 28: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	56, // 29: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	56, // 30: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	32, // 31: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	47, // 32: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	52, // 33: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 34: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	36, // 35: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 36: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 37: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	46, // 38: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	45, // 39: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	42, // 40: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	40, // 41: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	41, // 42: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	39, // 43: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	41, // 44: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	57, // 45: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	38, // 46: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 47: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 48: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	44, // 49: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	53, // 50: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	54, // 51: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 52: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5285,7 +5422,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -208,7 +208,7 @@ func (w *spaceWorld) restore(b *takenBackup) {
 		h.turnOn()
 	}
 	files := slices.DeleteFunc(b.catalog.Page(allVersions()).Files, func(f *messages.ListedFile) bool {
-		if f.Row.DeleteMarker || model.InRecordsDir(f.Path) {
+		if f.Row.DeleteMarker {
 			return true
 		}
 		d := w.model.dirOf(f.Path)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	rules "tiercel/cluster/catalog"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -151,7 +152,7 @@ func (w *releaseSeed) usageProblem(c *rules.Catalog) string {
 // storedRows returns the tenant's current file rows, including the hidden ones.
 func storedRows(c *rules.Catalog) (all []*messages.ListedFile) {
 	areas := c.Page(&messages.List{Tenant: clientTenant, Of: messages.List_STAGINGS}).Prefixes
-	for _, prefix := range append(areas, "/") {
+	for _, prefix := range append(areas, "/", model.ReleasesDir) {
 		for after, more := "", true; more; more = after != "" {
 			page := c.Page(&messages.List{Tenant: clientTenant, Prefix: prefix, After: after})
 			all, after = append(all, page.Files...), page.Next

@@ -109,7 +109,7 @@ func (s *site) checkReleases(h *host) {
 		files, _, _ := h.catalog.List(clientTenant, dir, "", "", model.MaxListLimit)
 		return files
 	}
-	current := h.catalog.Version(clientTenant, release.CurrentPath(modelDir), 0).GetMeta()[release.MetaName]
+	current := h.latest()
 	plain := contentOf(modelDir, list(modelDir))
 	if plain != "" && s.both.published[plain] == "" && !s.both.mayMix() {
 		s.violate("a mix of releases: the directory in %s has %s", s.name, plain)
@@ -117,8 +117,7 @@ func (s *site) checkReleases(h *host) {
 	if plain != "" && current == "" && !s.both.mayMix() {
 		s.violate("no release is current in %s", s.name)
 	}
-	for _, f := range list(release.NamePath(modelDir, "")) {
-		r := release.FromRecord(modelDir, f.Row)
+	for _, r := range h.catalog.Releases(clientTenant, modelDir) {
 		dir := release.FilesDir(modelDir, r.Id)
 		switch content := contentOf(dir, list(dir)); {
 		case s.both.published[content] != r.Name:
@@ -197,6 +196,13 @@ func (n *siteNode) checkBytes(path string) {
 }
 
 // latest returns the name of the site's current release, or "".
-func (s *site) latest() string {
-	return s.master().catalog.Version(clientTenant, release.CurrentPath(modelDir), 0).GetMeta()[release.MetaName]
+func (s *site) latest() string { return s.master().latest() }
+
+func (h *host) latest() string {
+	for _, r := range h.catalog.Releases(clientTenant, modelDir) {
+		if r.Current {
+			return r.Name
+		}
+	}
+	return ""
 }

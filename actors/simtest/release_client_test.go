@@ -203,7 +203,7 @@ func (c releaseClient) moveOut() error {
 func (c releaseClient) removeAll(prefix string) error {
 	files, err := c.n.list(prefix)
 	for _, f := range files {
-		if err == nil && !model.InRecordsDir(f.Path) {
+		if err == nil {
 			_, err = c.n.edge.Delete(c.n.ctx, clientTenant, f.Path, nil)
 		}
 	}

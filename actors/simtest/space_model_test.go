@@ -223,7 +223,7 @@ func (w *spaceWorld) compare(what string, page *messages.ListReply, began time.D
 	}
 	rows := map[string][]*messages.FileRow{}
 	for _, f := range slices.Backward(page.Files) {
-		if !f.Row.DeleteMarker && !model.InRecordsDir(f.Path) {
+		if !f.Row.DeleteMarker {
 			rows[w.model.file(f.Path).path] = append(rows[f.Path], f.Row)
 		}
 	}

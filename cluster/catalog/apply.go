@@ -157,7 +157,8 @@ func (c *Catalog) derive(key, before, after string) {
 			c.state.RenewStaging(tenant, path, c.state.FileAt(key).GetAgesFromMs())
 		}
 	}
-	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) {
+	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) ||
+		expiry.OfReleases(key) {
 		c.state.Schedule(key)
 	}
 }

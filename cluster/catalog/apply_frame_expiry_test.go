@@ -9,21 +9,25 @@ import (
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
 // Expire and Evict name no files. They may change a row only if the stored rules of its tenant call for that.
 
-// eachChangedFile calls fn for each file row that the command has changed or removed, with its tenant's rules.
-func (f *frame) eachChangedFile(fn func(tree, lifecycle.Rules, lifecycle.File)) {
-	f.may("x", "totals reported reported_ms")
+func (f *frame) rulesByTenant() map[string]lifecycle.Rules {
 	rules := map[string]lifecycle.Rules{}
 	rows := rowsBefore[*messages.LifecycleRule](f, "o/")
 	for _, key := range slices.Sorted(maps.Keys(rows)) {
 		tenant, _, _ := strings.Cut(key, "\x00")
 		rules[tenant] = append(rules[tenant], rows[key])
 	}
+	return rules
+}
+
+// eachChangedFile calls fn for each file row that the command has changed or removed, with its tenant's rules.
+func (f *frame) eachChangedFile(fn func(tree, lifecycle.Rules, lifecycle.File)) {
+	f.may("x", "totals reported reported_ms")
+	rules := f.rulesByTenant()
 	for name, change := range f.changes {
 		if row, isFile := change.before.(*messages.FileRow); isFile && name[0] == 'f' {
 			key, _, _ := strings.Cut(name[len("f/"):], "\x01")
@@ -65,16 +69,13 @@ func (f *frame) expire() {
 	f.expireLinkRows()
 	f.expireStagings()
 	f.expireUploads()
+	f.expireReleases()
 	f.eachChangedFile(tree.expireFile)
 }
 
 func (t tree) expireFile(rules lifecycle.Rules, file lifecycle.File) {
 	path, row := file.Path, file.Row
-	if place, ok := release.Parse(path); ok {
-		t.expireRelease(place, rules.For(place.Directory).KeepReleases)
-		return
-	}
-	if model.StagingOf(path) != "" {
+	if namespace.SpaceOf(path) != "" {
 		return
 	}
 	if at := rules.Plan(file).RemoveAt; at == 0 || at > t.runningMs() {

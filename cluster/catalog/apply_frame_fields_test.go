@@ -22,6 +22,7 @@ var rowTypes = map[byte]proto.Message{
 	'm': &messages.ManifestRow{}, 'o': &messages.LifecycleRule{}, 'p': &messages.VersioningRow{},
 	's': &messages.SessionRow{}, 't': &messages.TenantRow{}, 'u': &messages.UploadRow{}, 'v': &messages.VolumeRow{},
 	'w': &messages.WorkerRow{}, 'x': &messages.ExpiryRow{}, 'S': &messages.StagingRow{},
+	'R': &messages.ReleaseRow{}, 'L': &messages.ReleaseIDRow{}, 'N': &messages.ReleaseDirectoryRow{},
 }
 
 func decodeRow(key, value string) proto.Message {

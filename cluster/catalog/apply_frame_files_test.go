@@ -29,6 +29,7 @@ func (f *frame) tree(tenant string) tree {
 	}
 	f.mayBelow(t.key("z/f/", ""), "+ value")
 	f.mayBelow(t.key("z/S/", ""), "+ value")
+	f.mayBelow(t.key("z/N/", ""), "+ value")
 	f.mayBelow(t.key("z/U/", ""), "+ value")
 	f.may("t/"+tenant, "used_bytes files version_clock.newest_stamp version_clock.edited_at", clockReading)
 	f.may("h/"+tenant, "spans.+")

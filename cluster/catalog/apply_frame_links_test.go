@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -74,7 +75,7 @@ func (l linked) dropIncomplete() {
 
 // stampRelease may stamp and queue the record of a release, and name the content of its files.
 func (l linked) stampRelease(r *messages.Release) {
-	l.edit(release.NamePath(r.Directory, r.Name), "link_stamp")
+	l.may(l.recordKey(r.Directory, r.Name), "link_stamp")
 	l.replicate(release.NamePath(r.Directory, r.Name))
 	stored := release.FilesDir(r.Directory, r.Id)
 	for name, row := range l.below(stored) {
@@ -147,7 +148,7 @@ func (l linked) offerFile(in *messages.LinkEntry) {
 // offerReleaseFile may copy the same file from the directory or from one of its releases.
 func (l linked) offerReleaseFile(in *messages.LinkEntry, place release.Place) {
 	paths := []string{place.Directory + place.Relative}
-	for id := range l.below(release.IDPath(place.Directory, "")) {
+	for id := range rowsBefore[proto.Message](l.frame, l.idKey(place.Directory, "")) {
 		paths = append(paths, release.FilesDir(place.Directory, id)+place.Relative)
 	}
 	for _, path := range paths {
@@ -169,12 +170,14 @@ func (l linked) offerRecord(in *messages.LinkEntry, place release.Place) {
 			l.keepLoser(dir+"@"+old.Name+"/"+name, row)
 		}
 	}
-	r := release.FromRecord(dir, in.Row)
+	r := proto.CloneOf(in.Release)
 	if r == nil {
 		return
 	}
+	r.Directory = dir
 	l.may(l.root+"x"+release.FilesDir(dir, r.Id), "+")
-	l.editRecord(r, "+ meta modified_unix_ms")
+	l.editRecord(r, "+ release")
+	l.may(l.idKey(dir, r.Id), "+ deleted deleted_ms")
 	if in.Stamp.Activation != nil {
 		l.activate(r, release.FilesDir(dir, r.Id))
 		for name, row := range l.below(dir) {
@@ -214,7 +217,9 @@ func (l linked) ack(m *messages.ChangeLink) {
 		l.mayIf(ack.Sent && ack.Change == rowBefore[*messages.LinkPending](l.frame, key).GetChange(), key, "-")
 		if place, ok := release.Parse(ack.Path); ok {
 			for name := range rowsBefore[proto.Message](l.frame, l.root+"d"+place.Directory) {
-				l.may(l.root+"p"+place.Directory+name, "+")
+				pending := l.root + "p" + place.Directory + name
+				l.may(pending, "+")
+				l.mayIf(slices.Contains(l.allowed[pending], "-"), pending, "*") // an earlier ack has dequeued it
 				l.may(l.name, "changes")
 			}
 			for name, row := range l.below(place.Directory) {

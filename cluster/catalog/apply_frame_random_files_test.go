@@ -219,8 +219,8 @@ func (s *randomSite) releases() {
 				s.write(file)
 			}
 		}
-	} else if place, ok := release.Parse(model.ReleasesDir + s.anyKey(pathKey(s.tenant, model.ReleasesDir))); ok {
-		m.Directory, m.Name = place.Directory, cmp.Or(place.Key, model.LatestRelease)
+	} else if dir, id, ok := strings.Cut(s.anyKey("L/"+s.tenant+"\x00"), "\x00"); ok {
+		m.Directory, m.Name = dir, oneOf(s, id, id, m.Name, model.LatestRelease)
 	}
 	s.send(m)
 }
@@ -275,7 +275,7 @@ func (s *randomSite) links() {
 		}}
 	case n < 16:
 		name, _ := s.stored("/m/", release.Below("/m/"))
-		m = enqueue(name).GetChangeLink()
+		m = enqueue(oneOf(s, name, cmp.Or(s.anyKey("R/"+s.tenant+"\x00"), name))).GetChangeLink()
 	default:
 		s.ship(messages.LinkQueue(oneOf(s, 0, s.some(len(messages.LinkQueue_name)))))
 		return

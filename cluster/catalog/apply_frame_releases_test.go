@@ -3,6 +3,7 @@ package catalog_test
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -11,30 +12,36 @@ import (
 
 // This file has the parts of frames that concern releases.
 
+func (t tree) recordKey(dir, name string) string { return t.key("R/", release.NamePath(dir, name)) }
+func (t tree) idKey(dir, id string) string       { return t.key("L/", dir+"\x00"+id) }
+
+func (t tree) idRow(dir, id string) *messages.ReleaseIDRow {
+	return rowBefore[*messages.ReleaseIDRow](t.frame, t.idKey(dir, id))
+}
+
 // release returns the release with a name or an id, or nil.
 func (t tree) release(dir, ref string) *messages.Release {
-	current := t.current(release.CurrentPath(dir)).GetMeta()[release.MetaName]
+	current := rowBefore[*messages.ReleaseDirectoryRow](t.frame, t.key("N/", dir)).GetCurrent()
 	if ref == model.LatestRelease {
 		ref = current
 	}
-	r := release.FromRecord(dir, cmp.Or(t.current(release.NamePath(dir, ref)), t.current(release.IDPath(dir, ref))))
+	id := t.idRow(dir, ref)
+	named := rowBefore[*messages.ReleaseRow](t.frame, t.recordKey(dir, cmp.Or(id.GetName(), ref)))
+	r := cmp.Or(id.GetDeleted(), named.GetRelease())
 	if r != nil {
-		r.Deleted = release.FromRecord(dir, t.current(release.NamePath(dir, r.Name))).GetId() != r.Id
+		r.Directory, r.Deleted = dir, id.GetDeleted() != nil
 		r.Current = r.Name == current && !r.Deleted
 	}
 	return r
 }
 
-// editRecord may store the record and the id row of a release again. Its leases stay.
+// editRecord may store the record of a release again.
 func (t tree) editRecord(r *messages.Release, fields string) {
-	t.may(t.key("f/", release.NamePath(r.Directory, r.Name)), fields, "version ages_from_ms link_stamp")
-	t.may(t.key("f/", release.IDPath(r.Directory, r.Id)), fields, "version ages_from_ms")
+	t.may(t.recordKey(r.Directory, r.Name), fields, "version link_stamp")
 	t.replicate(release.NamePath(r.Directory, r.Name))
 }
 
-func (t tree) switchCurrent(dir string) {
-	t.may(t.key("f/", release.CurrentPath(dir)), "+ version ages_from_ms modified_unix_ms meta")
-}
+func (t tree) switchCurrent(dir string) { t.may(t.key("N/", dir), "+ current version since_unix_ms") }
 
 // shareFile allows a file to move its charge to a shared one, unless it has one.
 func (t tree) shareFile(path string) {
@@ -53,7 +60,7 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		t.endStaging(from)
 	}
 	if known := t.release(m.Directory, m.Name); known != nil {
-		t.editRecord(known, "meta./staged")
+		t.editRecord(known, "release.staged")
 		return
 	}
 	stored := release.FilesDir(m.Directory, r.Id)
@@ -64,7 +71,8 @@ func (t tree) publish(m *messages.ChangeRelease) {
 		}
 		t.addVersion(stored+name, row, nil, sharedCharge, restamped(row))
 	}
-	t.editRecord(r, "+ meta modified_unix_ms")
+	t.editRecord(r, "+")
+	t.may(t.idKey(r.Directory, r.Id), "+")
 	t.activate(r, from)
 }
 
@@ -91,54 +99,59 @@ func (t tree) activate(r *messages.Release, from string) {
 }
 
 func (t tree) deleteRelease(r *messages.Release) {
-	t.edit(release.NamePath(r.Directory, r.Name), "-")
-	t.edit(release.IDPath(r.Directory, r.Id), "ages_from_ms")
+	t.may(t.recordKey(r.Directory, r.Name), "-")
+	t.may(t.idKey(r.Directory, r.Id), "deleted deleted_ms")
 	t.replicate(release.NamePath(r.Directory, r.Name))
 	t.dropUnleased(r, nil)
 	if r.Current {
 		t.switchCurrent(r.Directory)
 	}
-	if len(t.ix.keysBelow(t.key("f/", release.NamePath(r.Directory, "")))) == 0 {
-		t.edit(release.CurrentPath(r.Directory), "-")
+	if len(t.ix.keysBelow(t.recordKey(r.Directory, ""))) == 0 {
+		t.may(t.key("N/", r.Directory), "-")
 	}
 }
 
 // dropUnleased may remove the files of a release, unless a lease other than ended holds them. ended may be nil.
 func (t tree) dropUnleased(r *messages.Release, ended *uint64) {
-	path := release.IDPath(r.Directory, r.Id)
-	for _, lease := range t.current(path).GetLeases() {
+	for _, lease := range t.idRow(r.Directory, r.Id).Leases {
 		if lease.EndsMs > t.runningMs() && (ended == nil || lease.Id != *ended) {
 			return
 		}
 	}
-	t.edit(path, "-")
+	t.may(t.idKey(r.Directory, r.Id), "-")
 	t.removeBelow(release.FilesDir(r.Directory, r.Id))
 }
 
 // changeLease may change the named lease and the common one, and remove those that have ended.
 func (t tree) changeLease(r *messages.Release) {
-	path, id := release.IDPath(r.Directory, r.Id), cmp.Or(t.cmd.GetChangeRelease().Lease, t.res.Id)
-	t.edit(path, "leases.order leases.0.+ leases.0.ends_ms leases."+fieldKey(id))
-	for _, lease := range t.current(path).Leases {
-		t.mayIf(lease.EndsMs <= t.runningMs(), t.key("f/", path), elementFields("leases", lease.Id, "-"))
+	key, id := t.idKey(r.Directory, r.Id), cmp.Or(t.cmd.GetChangeRelease().Lease, t.res.Id)
+	t.may(key, "leases.order leases.0.+ leases.0.ends_ms leases."+fieldKey(id))
+	for _, lease := range t.idRow(r.Directory, r.Id).Leases {
+		t.mayIf(lease.EndsMs <= t.runningMs(), key, elementFields("leases", lease.Id, "-"))
 	}
 	if r.Deleted {
 		t.dropUnleased(r, &id)
 	}
 }
 
-// expireRelease may delete a release beyond keep_releases, or the rest of a deleted one.
-func (t tree) expireRelease(place release.Place, keep uint32) {
-	r := t.release(place.Directory, place.Key)
-	if r == nil || place.Kind == release.KindFile {
-		return
+func (f *frame) expireReleases() {
+	for key, change := range f.changes {
+		if name, ok := strings.CutPrefix(key, "L/"); ok && change.before != nil {
+			parts := strings.Split(name, "\x00")
+			t, dir := f.tree(parts[0]), parts[1]
+			t.expireRelease(t.release(dir, parts[2]), f.rulesByTenant()[t.tenant].For(dir).KeepReleases)
+		}
 	}
+}
+
+// expireRelease may delete a release beyond keep_releases, or the rest of a deleted one.
+func (t tree) expireRelease(r *messages.Release, keep uint32) {
 	if r.Deleted {
 		t.dropUnleased(r, nil)
 		return
 	}
 	var all []*messages.Release
-	for name := range t.below(release.NamePath(r.Directory, "")) {
+	for name := range rowsBefore[*messages.ReleaseRow](t.frame, t.recordKey(r.Directory, "")) {
 		all = append(all, t.release(r.Directory, name))
 	}
 	release.Sort(all)

@@ -101,7 +101,7 @@ var frames = map[string]func(*frame){
 		t.activate(r, release.FilesDir(r.Directory, r.Id))
 	}),
 	"change_release/DELETE":    releaseFrame(tree.deleteRelease),
-	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "meta./keep") }),
+	"change_release/SET_KEEP":  releaseFrame(func(t tree, r *messages.Release) { t.editRecord(r, "release.keep") }),
 	"change_release/LEASE":     releaseFrame(tree.changeLease),
 	"change_release/END_LEASE": releaseFrame(tree.changeLease),
 	"change_release/STAGE": treeFrame(func(t tree, _ *messages.ChangeRelease) {

@@ -11,8 +11,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"tiercel/cluster/catalog/namespace"
-	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -135,16 +133,13 @@ func splitFields(fields []string) []string { return strings.Fields(strings.Join(
 func pathKey(tenant, path string) string { return namespace.FileKey(tenant, path) }
 
 // rowName identifies a row across a command. A version of a file keeps its name when it becomes an old version or the
-// current one. Other rows, including the records of releases, are named by their keys.
+// current one. Other rows are named by their keys.
 func rowName(key string, row proto.Message) string {
 	rest, isFile := strings.CutPrefix(key, "f/")
 	if !isFile {
 		return key
 	}
 	tenant, path := namespace.SplitFileKey(rest)
-	if place, _ := release.Parse(path); model.InReleasesDir(path) && place.Kind != release.KindFile {
-		return key
-	}
 	return pathKey(tenant, path) + "\x01" + decimal(row.(*messages.FileRow).VersionID())
 }
 

@@ -25,9 +25,9 @@ func enqueue(paths ...string) *messages.Command {
 }
 
 // receiveEmpty stores an empty file that a peer sends as part of a release. It does not verify the catalog.
-func (r *rig) receiveEmpty(id, path string, meta map[string]string) {
+func (r *rig) receiveEmpty(id, path string) {
 	attributes := file(release.FilesDir(llm, id)+path, 0)
-	attributes.Meta, attributes.LinkStamp = meta, link.ReleaseFileStamp(7, 1)
+	attributes.LinkStamp = link.ReleaseFileStamp(7, 1)
 	r.index++
 	res, err := r.c.Apply(r.index, putFile(&messages.PutFile{File: attributes}))
 	require.NoError(r.t, err)
@@ -37,7 +37,7 @@ func (r *rig) receiveEmpty(id, path string, meta map[string]string) {
 // announce offers the record of a release, and returns it.
 func (r *rig) announce(x *messages.Release) *messages.LinkEntry {
 	in := &messages.LinkEntry{
-		Path: release.NamePath(llm, x.Name), Row: &messages.FileRow{Meta: release.Meta(x)},
+		Path: release.NamePath(llm, x.Name), Release: x,
 		Stamp: &messages.LinkStamp{Link: 7, TimeUs: 1},
 	}
 	require.Equal(r.t, messages.LinkVerdict_LINK_INCOMPLETE, r.verdictOn(in))
@@ -48,7 +48,7 @@ func TestLinkRelease_APeerCannotAddFilesToALocalRelease(t *testing.T) {
 	publishAfter := func(id string) (*rig, string) {
 		_, b := releaseRigs(t, true)
 		b.announce(&messages.Release{Name: "one", Id: id})
-		b.receiveEmpty(id, "foreign", nil)
+		b.receiveEmpty(id, "foreign")
 		return b, b.published("one", 20).Id
 	}
 	_, predicted := publishAfter(release.Hash("other"))
@@ -62,7 +62,7 @@ func TestLinkRelease_TheFilesOfIncompleteReleasesAreLimited(t *testing.T) {
 	x := &messages.Release{Name: "one", Id: release.Hash("one")}
 	b.announce(x)
 	for i := range link.MaxIncompleteFiles + model.MaxAtomicFiles {
-		b.receiveEmpty(x.Id, fmt.Sprintf("%06d", i), nil)
+		b.receiveEmpty(x.Id, fmt.Sprintf("%06d", i))
 	}
 	b.finishInBackground()
 	_, files := b.used()
@@ -127,8 +127,7 @@ func TestLinkRelease_FilesOfAReleaseDoNotPassForRecords(t *testing.T) {
 	_, b := releaseRigs(t, false)
 	x := &messages.Release{Name: "one", Id: release.Hash("one")}
 	b.announce(x)
-	b.receiveEmpty(x.Id, ".@/current", release.Meta(x))
-	b.receiveEmpty(x.Id, ".@/names/one", release.Meta(x))
+	b.receiveEmpty(x.Id, ".@/names/one")
 	b.mustDo(enqueue(llm + ".@/files/" + x.Id + "/f"))
 	assert.Empty(t, b.queued(messages.LinkQueue_LINK_COPY, 0).Entries)
 }
@@ -148,4 +147,17 @@ func TestLinkRelease_ADeletionThatRaisesTheFloorRequestsAWalk(t *testing.T) {
 	shipReleases(a, b)
 	assert.Empty(t, b.latest())
 	assert.EqualValues(t, 1, b.fresh(0).Link.Terms.Settings.Compares, "the files of the older release would stay")
+}
+
+func TestLinkRelease_AnEntryHasWhatItsPathNames(t *testing.T) {
+	r, x := receivingRig(t), &messages.Release{Name: "one", Id: release.Hash("one")}
+	for _, in := range []*messages.LinkEntry{
+		{Path: llm + "f", Release: x},
+		{Path: release.FilesDir(llm, x.Id) + "f", Release: x, Row: &messages.FileRow{Tier: 1}},
+		{Path: release.NamePath(llm, "one"), Row: &messages.FileRow{Tier: 1}},
+		{Path: release.NamePath(llm, "one"), Release: &messages.Release{Name: "one", Id: x.Id, Staged: "no hash"}},
+	} {
+		in.Stamp = &messages.LinkStamp{Link: 7, TimeUs: 1}
+		r.refusesFor("bad_field", offer(in))
+	}
 }

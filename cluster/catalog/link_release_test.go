@@ -42,7 +42,7 @@ func sendFilesOf(record *messages.LinkEntry, from, to *rig) {
 func shipReleases(from, to *rig) {
 	for _, queue := range []messages.LinkQueue{messages.LinkQueue_LINK_FRESH, messages.LinkQueue_LINK_DELETED} {
 		for _, in := range from.queued(queue, 0).Entries {
-			if in.Row != nil && model.InReleasesDir(in.Path) {
+			if in.Release != nil {
 				sendFilesOf(in, from, to)
 			}
 			deliver(&messages.LinkPage{Site: &messages.LinkSite{}, Entries: []*messages.LinkEntry{in}}, from, to)
@@ -53,7 +53,7 @@ func shipReleases(from, to *rig) {
 func (r *rig) sizeOf(path string) uint64 { return r.c.Version("default", path, 0).GetSizeBytes() }
 
 func (r *rig) latest() string {
-	return r.c.Version("default", release.CurrentPath(llm), 0).GetMeta()[release.MetaName]
+	return decodeRow("N", r.ix.rows["N/default\x00"+llm]).(*messages.ReleaseDirectoryRow).Current
 }
 
 func TestLinkRelease_OnlyTheRecordIsQueuedAndItNeedsAllFiles(t *testing.T) {

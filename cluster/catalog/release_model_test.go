@@ -168,7 +168,9 @@ func TestReleases_StayWhatWasPublishedWhateverHappensToTheirFiles(t *testing.T) 
 			m.mustDo(changeRelease(messages.ChangeRelease_DELETE, r.Directory, r.Name))
 		}
 		m.pass(21 * time.Second)
-		require.Zero(t, m.ix.count("f/default\x00"+model.ReleasesDir))
+		for _, prefix := range []string{pathKey("default", model.ReleasesDir), "R/", "L/", "N/"} {
+			require.Zero(t, m.ix.count(prefix))
+		}
 	}
 	require.Subset(t, slices.Collect(maps.Keys(outcomes)), []string{
 		"PUBLISH ", "ACTIVATE ", "DELETE ", "LEASE ", "PUBLISH file_limit", "ACTION_UNSPECIFIED quota",

@@ -114,7 +114,7 @@ func TestPublish_ReplacesAFileWhoseChecksumIsTheSame(t *testing.T) {
 func TestRelease_CannotBeChangedByPath(t *testing.T) {
 	r := newRig(t)
 	stored := release.FilePath(r.published("a", 5), llm+"w")
-	for _, path := range []string{stored, release.NamePath(llm, "a"), release.CurrentPath(llm)} {
+	for _, path := range []string{stored, release.NamePath(llm, "a")} {
 		for _, cmd := range []*messages.Command{
 			r.put(path, 5), deleteFile(path, nil), moveFile(path, "/x", true), moveFile(llm+"w", path, true),
 			setMeta(path, 0, "/tags", "x"), changeVersion(messages.ChangeVersion_DELETE, path, 0), r.putSame(path, 6),
@@ -234,4 +234,21 @@ func largeRig(t *testing.T) *rig {
 	r := &rig{t: t, c: catalog.New(kv.NewIndex()), ends: map[uint64]uint64{}}
 	r.load(2, func(i int) *messages.Command { return []*messages.Command{bootstrap(), createVolume(1, "n-1")}[i] })
 	return r
+}
+
+func TestRelease_IsInNoListingOfFiles(t *testing.T) {
+	r := newRig(t)
+	r.published("a", 5)
+	r.published("b", 6)
+	for _, of := range []messages.List_Of{messages.List_FILES, messages.List_VERSIONS} {
+		assert.Len(t, r.c.Page(&messages.List{Tenant: "default", Of: of}).Files, 1)
+		assert.Empty(t, r.c.Page(&messages.List{Tenant: "default", Of: of, Prefix: model.RecordsDir}).Files)
+	}
+	for prefix, want := range map[string][]string{"/": {llm}, llm: {llm}, llm + "a/": nil, "/a/": nil} {
+		list := &messages.List{Tenant: "default", Of: messages.List_RELEASE_DIRECTORIES, Prefix: prefix}
+		assert.Equal(t, want, r.c.Page(list).Prefixes)
+	}
+	rows := r.c.Page(&messages.List{Tenant: "default", Of: messages.List_RELEASE_ROWS}).ReleaseRows
+	require.Len(t, rows, 2)
+	assert.Equal(t, llm+"ab", rows[0].Directory+rows[0].Row.Release.Name+rows[0].Owner.Current)
 }

@@ -1,51 +1,63 @@
 package catalog
 
 import (
+	"strings"
+
+	"tiercel/cluster/catalog/expiry"
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
-// releaseRow checks a row in model.ReleasesDir. Each id row must have exactly the files of its digest.
-func (a *audit) releaseRow(key, tenant, path string, row *messages.FileRow) {
-	c := a.c
+// releaseFile checks that a file of a release has an owner.
+func (a *audit) releaseFile(key, tenant, path string) {
 	place, _ := release.Parse(path)
-	dir := place.Directory
-	r := release.FromRecord(dir, row)
-	switch place.Kind {
-	case release.KindFile:
-		if !c.state.Exists(namespace.FileKey(tenant, release.IDPath(dir, place.Key))) &&
-			!c.state.ArrivesOverLink(tenant, dir, place.Key) && !c.state.Dropping(tenant, dir, place.Key) &&
-			c.state.Activation(tenant, dir).GetRelease().GetId() != place.Key {
-			a.problem("file %q belongs to no release", key)
-		}
-	case release.KindName:
-		if r.Name != place.Key || !c.state.Exists(namespace.FileKey(tenant, release.IDPath(dir, r.Id))) ||
-			!c.state.Exists(namespace.FileKey(tenant, release.CurrentPath(dir))) {
-			a.problem("release %q has another name, no id row, or no row for the current release", key)
-		}
-	case release.KindID:
-		found := &messages.Release{}
-		stored := tenant + "\x00" + release.FilesDir(dir, place.Key)
-		table.Files.Scan(&c.state, stored, "", func(name string, row *messages.FileRow) bool {
-			release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
-			return true
-		})
-		if r.Id != place.Key || !release.Intact(r, found) || c.state.Dropping(tenant, dir, r.Id) {
-			a.problem("release %q has %d files with %s instead of %d with %s", key, found.Files, found.Digest, r.Files,
-				r.Digest)
-		}
-		if c.state.FindRelease(tenant, dir, place.Key).GetDeleted() && len(row.Leases) == 0 {
-			a.problem("release %q has neither a name nor a lease", key)
-		}
-	case release.KindCurrent:
-		if !c.state.Has(namespace.FileKey(tenant, release.NamePath(dir, ""))) ||
-			r.Name != "" && c.state.FindRelease(tenant, dir, r.Name) == nil {
-			a.problem("row %q names the release %q, which is missing", key, r.Name)
-		}
-	default:
-		a.problem("row %q is not that of a release", key)
+	c, dir, id := &a.c.state, place.Directory, place.Key
+	if place.Kind != release.KindFile || !c.Exists(releases.IDKey(tenant, dir, id)) && !c.Dropping(tenant, dir, id) &&
+		!c.ArrivesOverLink(tenant, dir, id) && c.Activation(tenant, dir).GetRelease().GetId() != id {
+		a.problem("file %q belongs to no release", key)
+	}
+}
+
+func (a *audit) releaseRow(key, name, value string) {
+	c, row := &a.c.state, &messages.ReleaseRow{}
+	a.chargedRow(key, value, row)
+	tenant, address, _ := strings.Cut(name, "\x00")
+	place, _ := release.Parse(address)
+	if id := c.IDRow(tenant, place.Directory, row.Release.GetId()); row.Release.GetName() != place.Key ||
+		id.GetName() != place.Key || id.GetDeleted() != nil || c.DirRow(tenant, place.Directory) == nil {
+		a.problem("release %q has another name, no id row, or no directory row", key)
+	}
+}
+
+// releaseIDRow checks that a release has a name or a lease, and exactly the files of its digest.
+func (a *audit) releaseIDRow(key, value string) {
+	c, row, found := &a.c.state, &messages.ReleaseIDRow{}, &messages.Release{}
+	a.chargedRow(key, value, row)
+	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
+	tenant, dir, id := releases.SplitKey(key)
+	stored := namespace.FileKey(tenant, release.FilesDir(dir, id))[len(table.Files.Prefix):]
+	table.Files.Scan(c, stored, "", func(name string, row *messages.FileRow) bool {
+		release.AddFile(found, &messages.ListedFile{Path: name[len(stored):], Row: row})
+		return true
+	})
+	if r := c.FindRelease(tenant, dir, id); r == nil || r.Id != id || r.Deleted && len(row.Leases) == 0 {
+		a.problem("release %q has neither a name nor a lease", key)
+	} else if !release.Intact(r, found) || c.Dropping(tenant, dir, id) {
+		a.problem("release %q has %d files with %s instead of %d with %s", key, found.Files, found.Digest, r.Files,
+			r.Digest)
+	}
+}
+
+func (a *audit) releaseDirRow(key, value string) {
+	c, row := &a.c.state, &messages.ReleaseDirectoryRow{}
+	a.chargedRow(key, value, row)
+	a.planned(key, expiry.Deadlines(c.ReleasePlan(key)))
+	if tenant, dir, _ := releases.SplitKey(key); c.CountReleases(tenant, dir) == 0 ||
+		row.Current != "" && c.FindRelease(tenant, dir, row.Current) == nil {
+		a.problem("row %q names the release %q, which is missing", key, row.Current)
 	}
 }
 

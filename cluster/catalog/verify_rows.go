@@ -40,6 +40,12 @@ func (a *audit) row(key, value string) {
 		a.partRow(key, rest, value)
 	case table.PrefixBucket:
 		a.chargedRow(key, value, &messages.BucketRow{})
+	case table.Releases.Prefix:
+		a.releaseRow(key, rest, value)
+	case table.ReleaseIDs.Prefix:
+		a.releaseIDRow(key, value)
+	case table.ReleaseDirs.Prefix:
+		a.releaseDirRow(key, value)
 	case table.PrefixEvent:
 		a.eventRow(key, value)
 	case table.PrefixGarbage:
@@ -136,7 +142,7 @@ func (a *audit) fileRow(key, rest, value string) {
 	}
 	a.versionRow(key, tenant, path, row)
 	if model.InReleasesDir(path) {
-		a.releaseRow(key, tenant, path, row)
+		a.releaseFile(key, tenant, path)
 	}
 	if row.SharedCharge != 0 {
 		a.tally.add(pairCharge, table.IDKey(table.PrefixCharge, row.SharedCharge)+tenant, 1)

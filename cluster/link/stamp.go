@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"tiercel/cluster/lock"
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -93,7 +94,7 @@ func ValidStamp(s *messages.LinkStamp, link uint64) bool {
 // absent here under the same activation.
 func Replaces(incoming *messages.LinkStamp, local *messages.LinkEntry) bool {
 	order := Compare(incoming, local.Stamp)
-	neverArrived := local.Row == nil && !local.Evicted && local.Stamp.GetPublished() && !incoming.GetPublished()
+	neverArrived := !local.Present() && !local.Evicted && local.Stamp.GetPublished() && !incoming.GetPublished()
 	return order > 0 || order == 0 && (local.Lost || neverArrived)
 }
 
@@ -136,8 +137,8 @@ func KeepsQueue(p *messages.LinkPending) bool {
 
 // Equal reports whether two clusters have the same state of a path. A deletion equals a path that never had a file.
 func Equal(a, b *messages.LinkEntry) bool {
-	if a.GetRow() == nil || b.GetRow() == nil {
-		return a.GetRow() == nil && b.GetRow() == nil
+	if !a.Present() || !b.Present() {
+		return a.Present() == b.Present()
 	}
 	return a.Stamp != nil && Compare(a.Stamp, b.Stamp) == 0 && a.Lost == b.Lost
 }
@@ -148,7 +149,7 @@ func Sends(row *messages.LinkRow, cluster string, own, other *messages.LinkEntry
 	if own.Stamp != nil {
 		return !own.Lost && !own.Evicted && Replaces(Plain(own.Stamp), other)
 	}
-	return own.Row != nil && other.Stamp == nil &&
+	return own.Present() && other.Stamp == nil &&
 		(row.Scope.TwoWay || cluster == row.Scope.Founder || cluster == row.Terms.Role.Source)
 }
 
@@ -165,6 +166,9 @@ func Attributes(tenant string, in *messages.LinkEntry) *messages.FileAttributes 
 // Portable returns an entry without the fields that only its own cluster can use, such as the extents of its file.
 func Portable(e *messages.LinkEntry) *messages.LinkEntry {
 	out := &messages.LinkEntry{Path: e.Path, Stamp: e.Stamp, Lost: e.Lost, Pending: e.Pending}
+	if e.Release != nil {
+		out.Release = release.Record(e.Release)
+	}
 	if row := e.Row; row != nil {
 		out.Row = &messages.FileRow{
 			Tier: row.Tier, TierAsked: row.TierAsked, ContentType: row.ContentType, Meta: row.Meta,

@@ -32,9 +32,9 @@ const (
 )
 
 const (
-	// ReleasesDir holds the rows of a tenant's releases (cluster/release). No client may name a path in it.
+	// ReleasesDir begins the addresses of releases and their files (cluster/release). No client may name one.
 	ReleasesDir = RecordsDir + "releases/"
-	// ReleaseSegment separates a directory from the rows of its releases, below ReleasesDir.
+	// ReleaseSegment separates a directory from the rest of such an address.
 	ReleaseSegment = ".@"
 	// DirectoryMarker is the name of the file that stands for an S3 key that ends with "/".
 	DirectoryMarker = ".s3-directory"

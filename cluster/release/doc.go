@@ -1,12 +1,10 @@
-// Package release says how releases are stored, identified and retained (docs/design.md "Releases").
+// Package release says how releases are addressed, identified and retained (docs/design.md "Releases").
 //
-// It owns no state. cluster/catalog keeps the rows. The releases of the directory D are file rows below
-// model.ReleasesDir + D + ".@/":
+// It owns no state. cluster/catalog keeps the rows. Reads and links name things by path, so a release of the directory
+// D and its files have addresses below model.ReleasesDir + D + ".@/":
 //
-//	files/<id>/<relative path>  the files, which share the records of the published ones
-//	names/<name>                the record: an empty file whose hidden metadata describes the release
-//	ids/<id>                    a copy of the record, with this cluster's leases. It outlives a deleted name
-//	current                     names the current release, or none. It exists while the directory has a name
+//	files/<id>/<relative path>  a file, which shares the records of the published one
+//	names/<name>                the release itself, in the queues and walks of a link
 //
 // It refuses malformed commands. Read first: paths.go. It imports cluster/model and messages.
 package release

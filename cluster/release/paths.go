@@ -7,31 +7,23 @@ import (
 	"tiercel/messages"
 )
 
-// The kinds of rows in a directory's store. Each is the first segment of their paths there.
+// The kinds of addresses. Each is the first segment after Store.
 const (
-	KindFile    = "files"
-	KindName    = "names"
-	KindID      = "ids"
-	KindCurrent = "current"
+	KindFile = "files"
+	KindName = "names"
 )
 
 // Below returns the stored prefix of the releases of all directories that begin with a prefix.
 func Below(prefix string) string { return model.ReleasesDir + strings.TrimPrefix(prefix, "/") }
 
-// Store returns the stored directory with the rows of a directory's releases.
+// Store returns the prefix of all addresses of a directory's releases.
 func Store(dir string) string { return Below(dir) + model.ReleaseSegment + "/" }
 
 // FilesDir returns the stored directory with the files of a release.
 func FilesDir(dir, id string) string { return Store(dir) + KindFile + "/" + id + "/" }
 
-// NamePath returns the stored path of a release's record. An empty name gives the prefix of all records.
+// NamePath returns the address of a release. An empty name gives the prefix for all of a directory.
 func NamePath(dir, name string) string { return Store(dir) + KindName + "/" + name }
-
-// IDPath returns the stored path of a release's id row. An empty id gives the prefix of all id rows.
-func IDPath(dir, id string) string { return Store(dir) + KindID + "/" + id }
-
-// CurrentPath returns the stored path of the row that names a directory's current release.
-func CurrentPath(dir string) string { return Store(dir) + KindCurrent }
 
 // FilePath returns the stored path of a user's path or prefix, which must be within the release's directory.
 func FilePath(r *messages.Release, path string) string {
@@ -41,7 +33,7 @@ func FilePath(r *messages.Release, path string) string {
 // Place is a parsed stored path.
 type Place struct {
 	Directory, Kind string
-	Key             string // the name for KindName, the id for KindFile and KindID
+	Key             string // the name for KindName, the id for KindFile
 	Relative        string // of KindFile: the file's path within the directory
 }
 

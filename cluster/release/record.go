@@ -6,54 +6,16 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"slices"
-	"strconv"
 	"strings"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
-// The hidden metadata of a record.
-const (
-	// MetaName is also the only metadata of the row at CurrentPath.
-	MetaName   = model.MetaHidden + "release"
-	metaID     = model.MetaHidden + "id"
-	metaFiles  = model.MetaHidden + "files"
-	metaSize   = model.MetaHidden + "size"
-	metaDigest = model.MetaHidden + "digest"
-	metaKeep   = model.MetaHidden + "keep"
-	metaOrder  = model.MetaHidden + "order"
-	metaStaged = model.MetaHidden + "staged"
-)
-
-// Meta returns the metadata of a release's record. The record's modification time is the time of publishing.
-func Meta(r *messages.Release) map[string]string {
-	meta := map[string]string{
-		MetaName: r.Name, metaID: r.Id, metaDigest: r.Digest, metaFiles: strconv.FormatUint(r.Files, 10),
-		metaSize: strconv.FormatUint(r.SizeBytes, 10), metaOrder: strconv.FormatUint(r.Order, 10),
-	}
-	if r.Keep {
-		meta[metaKeep] = "true"
-	}
-	if r.Staged != "" {
-		meta[metaStaged] = r.Staged
-	}
-	return meta
-}
-
-// FromRecord returns the release that a record or an id row describes, or nil for a nil row.
-func FromRecord(dir string, row *messages.FileRow) *messages.Release {
-	if row == nil {
-		return nil
-	}
-	number := func(name string) uint64 {
-		n, _ := strconv.ParseUint(row.Meta[name], 10, 64)
-		return n
-	}
+// Record returns a copy of the fields of a release that are stored, and sent over links.
+func Record(r *messages.Release) *messages.Release {
 	return &messages.Release{
-		Directory: dir, Name: row.Meta[MetaName], Id: row.Meta[metaID], CreatedUnixMs: row.ModifiedUnixMs,
-		Files: number(metaFiles), SizeBytes: number(metaSize), Digest: row.Meta[metaDigest],
-		Keep: row.Meta[metaKeep] != "", Order: number(metaOrder), Staged: row.Meta[metaStaged],
+		Name: r.Name, Id: r.Id, CreatedUnixMs: r.CreatedUnixMs, Files: r.Files, SizeBytes: r.SizeBytes,
+		Digest: r.Digest, Keep: r.Keep, Order: r.Order, Staged: r.Staged,
 	}
 }
 

@@ -70,7 +70,7 @@ func (r Request) appendFiles(
 	page, err := read(ctx, r.name, after, uint32(limit))
 	for _, e := range page.GetEntries() {
 		out.Files = append(out.Files, api.LinkFile{
-			Path: e.Path, State: state, SizeBytes: int64(max(e.Row.GetSizeBytes(), e.Pending.GetBytes())),
+			Path: e.Path, State: state, SizeBytes: int64(max(e.ContentBytes(), e.Pending.GetBytes())),
 			Reason: cmp.Or(reason, e.Pending.GetReason()),
 		})
 	}

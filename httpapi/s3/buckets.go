@@ -194,11 +194,11 @@ func (r *request) deleteBucket() error {
 // checkNoReleases rejects the deletion of a bucket with releases, which would keep its space and reappear in the next
 // bucket of that name.
 func (r *request) checkNoReleases() error {
-	page, err := r.entries(&messages.List{Prefix: model.ReleasesDir + r.bucket + "/", Limit: 1})
-	if err != nil || len(page.Files) == 0 {
+	page, err := r.entries(&messages.List{Of: messages.List_RELEASE_DIRECTORIES, Prefix: "/" + r.bucket + "/",
+		Limit: 1})
+	if err != nil || len(page.Prefixes) == 0 {
 		return err
 	}
-	dir, _, _ := strings.Cut(strings.TrimPrefix(page.Files[0].Path, model.ReleasesDir), "/"+model.ReleaseSegment+"/")
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
-		"/%s/ has releases; delete them with 'tiercel release rm'.", dir).With("BucketName", r.bucket)
+		"%s has releases; delete them with 'tiercel release rm'.", page.Prefixes[0]).With("BucketName", r.bucket)
 }

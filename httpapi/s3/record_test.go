@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-
-	"tiercel/messages"
 )
 
 // In these tests time stands still, so a record expires only when a test waits for that.
@@ -43,9 +41,8 @@ func TestRecord_IsUsedFromMemoryUntilItExpiresOrThisNodeChangesIt(t *testing.T) 
 func TestDeleteBucket_IsRejectedWhileTheBucketHasReleases(t *testing.T) {
 	s := newSite(t)
 	s.want("", "writer", "PUT /models", "")
-	const row = "default/.s3/releases/models/llm/.@/current"
-	s.store.rows[row] = &messages.FileRow{}
+	s.store.released = []string{"/models/llm/", "/models2/"}
 	assert.Contains(t, s.want("BucketNotEmpty", "writer", "DELETE /models", ""), "/models/llm/ has releases")
-	delete(s.store.rows, row)
+	s.store.released = s.store.released[1:]
 	s.want("", "writer", "DELETE /models", "")
 }

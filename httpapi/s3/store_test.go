@@ -23,6 +23,7 @@ type rowStore struct {
 	rows          map[string]*messages.FileRow
 	buckets       map[string]*bucketRow     // by tenant/name
 	rules         []*messages.LifecycleRule // of all tenants
+	released      []string                  // directories with releases
 	writes, lists uint64
 	change        *messages.ChangeVersion   // the last one
 	composed      *messages.ComposeFile     // the last one
@@ -117,6 +118,11 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 	for _, key := range slices.Sorted(maps.Keys(s.buckets)) {
 		if req.Of == messages.List_BUCKETS && strings.HasPrefix(key, req.Tenant+"/"+req.Prefix) {
 			reply.Buckets = append(reply.Buckets, &messages.NamedBucket{Name: path.Base(key), Row: s.buckets[key]})
+		}
+	}
+	for _, dir := range s.released {
+		if req.Of == messages.List_RELEASE_DIRECTORIES && strings.HasPrefix(dir, req.Prefix) {
+			reply.Prefixes = append(reply.Prefixes, dir)
 		}
 	}
 	if s.list != nil {

@@ -186,9 +186,6 @@ func (c *Client) Retier(ctx context.Context, req *model.RetierRequest) (*model.R
 func (c *Client) retierOne(
 	ctx context.Context, req *model.RetierRequest, path string, row *messages.FileRow, out *model.RetierResult,
 ) error {
-	if model.InRecordsDir(path) {
-		return nil // the files of a release never change
-	}
 	if model.Tier(row.Tier) == req.Tier {
 		out.Unchanged++
 		return nil

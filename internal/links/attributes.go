@@ -11,10 +11,14 @@ const lastUnixMs = 253_402_300_799_999
 
 // imported returns a copy of an entry of the other cluster, without the attributes that no client could have stored.
 func imported(sent *messages.LinkEntry) (_ *messages.LinkEntry, err error) {
-	if sent.GetRow() == nil {
+	if !sent.Present() {
 		return sent, nil
 	}
 	e := link.Portable(sent)
+	if e.Row == nil {
+		e.Release.CreatedUnixMs = min(max(e.Release.CreatedUnixMs, 0), lastUnixMs)
+		return e, nil
+	}
 	e.MovedStamp = sent.MovedStamp
 	e.Row.ContentType = model.DecodeContentType(e.Row.ContentType)
 	e.Row.ModifiedUnixMs = min(max(e.Row.ModifiedUnixMs, 0), lastUnixMs)

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -17,7 +16,7 @@ const (
 // sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first
 // file with a problem holds the release.
 func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
-	if release.FromRecord("", record.entry.Row).GetFiles() > model.MaxAtomicFiles {
+	if record.entry.Release.GetFiles() > model.MaxAtomicFiles {
 		record.done(tooMany)
 		return nil
 	}

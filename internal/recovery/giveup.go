@@ -194,6 +194,7 @@ func (k *fileSaver) tenants(from uint64) error {
 	tenants, _ := k.cat.Tenants("", math.MaxInt32, false)
 	for _, t := range tenants {
 		k.buckets(t.Name)
+		k.releases(t.Name)
 		if err := cmp.Or(k.tenant(t.Name, from), k.uploads(t.Name, from)); err != nil {
 			return model.Errorf(model.CodeOf(err), "keep forgotten files",
 				"the files of %s that only this log knows cannot be kept in %s: %w", t.Name, k.dir, err)
@@ -208,9 +209,9 @@ func (k *fileSaver) moved(e *messages.Extent) bool {
 	return known && e.GetOffset() >= at
 }
 
-// pages returns the current files of a tenant, and then its staged files.
+// pages returns the current files of a tenant, those of its releases, and its staged files.
 func (k *fileSaver) pages(tenant string) iter.Seq[[]*messages.ListedFile] {
-	prefixes := []string{""}
+	prefixes := []string{"", model.ReleasesDir}
 	for after, more := "", true; more; more = after != "" {
 		page := k.cat.Page(&messages.List{Of: messages.List_STAGINGS, Tenant: tenant, After: after})
 		prefixes, after = append(prefixes, page.Prefixes...), page.Next

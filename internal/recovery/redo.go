@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"strings"
 
@@ -110,7 +109,6 @@ type redoing struct {
 	generation uint64   // of the cluster, for paths under LostFound
 	done       Redone
 	named      []string
-	releases   []string                    // what the lost part did to releases, for named
 	copied     map[*messages.LostFile]bool // files that were renamed, and are stored under the new name
 	noRoom     error                       // why the last of the waiting files did not fit
 	waiting    []*messages.FileRow         // files that did not fit
@@ -234,14 +232,8 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	if err != nil {
 		return err
 	}
-	if model.InReleasesDir(f.Path) {
-		if place, _ := release.Parse(f.Path); place.Kind != release.KindFile {
-			r.noteRecord(f, now)
-			return nil
-		}
-		if again != archive.Leave {
-			again = archive.Aside // a release is never assembled file by file
-		}
+	if model.InReleasesDir(f.Path) && again != archive.Leave {
+		again = archive.Aside // a release is never assembled file by file
 	}
 	switch again {
 	case archive.Leave:
@@ -286,25 +278,6 @@ func (r *redoing) store(ctx context.Context, f *messages.LostFile, sure bool, pu
 	default:
 		return unlessLinked(err)
 	}
-}
-
-// noteRecord tells operators of a release that was published, changed or activated in the lost part. It is not done
-// again, because that would replace what clients have stored in its directory since.
-func (r *redoing) noteRecord(f *messages.LostFile, now *messages.FileRow) {
-	place, _ := release.Parse(f.Path)
-	name, note := f.Row.Meta[release.MetaName], ""
-	switch {
-	case f.Row.Version < r.part.From, now != nil && maps.Equal(now.Meta, f.Row.Meta):
-		return
-	case place.Kind == release.KindCurrent:
-		note = fmt.Sprintf("the current release was %q", name)
-	case place.Kind == release.KindName:
-		note = fmt.Sprintf("the release %s was published or changed; if it is missing, its files are under %s",
-			name, archive.LostFound)
-	default:
-		return
-	}
-	r.releases = append(r.releases, fmt.Sprintf("%s of tenant %s: %s", place.Directory, f.Tenant, note))
 }
 
 // unlessStagingEnded returns archive.Aside in place of a write to a staging area that the cluster does not have.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -14,7 +15,6 @@ import (
 
 	"tiercel/cluster/archive"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -72,9 +72,8 @@ func (r *redoing) remove(ctx context.Context) error {
 	for _, f := range r.part.Unsure {
 		r.addNamed(f, "perhaps it was deleted or renamed, as one of the last changes; it is not deleted again")
 	}
-	r.named = append(r.named, slices.Compact(slices.Sorted(slices.Values(r.releases)))...)
 	r.nameSettings(limits)
-	return nil
+	return r.nameReleases(ctx, slices.Sorted(maps.Keys(limits)))
 }
 
 // removeAll checks the files of all tenants, and returns the tenants' limits.
@@ -164,15 +163,10 @@ func (r *redoing) removeOf(ctx context.Context, tenant string, away map[content]
 				continue
 			}
 			gone := &messages.LostFile{Tenant: tenant, Path: f.Path, Row: f.Row}
-			switch again := r.gap.Missing(f.Row); {
-			case model.InReleasesDir(f.Path):
-				if place, _ := release.Parse(f.Path); place.Kind == release.KindName && again != archive.Leave {
-					gone.Path = place.Directory
-					r.addNamed(gone, "perhaps the release "+place.Key+" was deleted; it is not deleted again")
-				}
-			case again == archive.Name:
+			switch r.gap.Missing(f.Row) {
+			case archive.Name:
 				r.addNamed(gone, "it is not certain that this version was deleted or renamed")
-			case again == archive.Remove:
+			case archive.Remove:
 				if err := r.removeOne(ctx, gone, away[contentOf(tenant, f.Row)]); err != nil {
 					return err
 				}

@@ -23,6 +23,7 @@ import (
 type playedCluster struct {
 	unplayed
 	files     map[string]*messages.FileRow
+	releases  []*messages.ListedRelease
 	room      int  // so many more files fit
 	unchecked bool // there is no master
 }
@@ -38,7 +39,7 @@ func (c *playedCluster) Ask(context.Context, messages.Headed) (messages.Answer, 
 }
 
 func (c *playedCluster) List(context.Context, *messages.List) (*messages.ListReply, error) {
-	out := &messages.ListReply{}
+	out := &messages.ListReply{ReleaseRows: c.releases}
 	for _, path := range slices.Sorted(maps.Keys(c.files)) {
 		out.Files = append(out.Files, &messages.ListedFile{Path: path, Row: c.files[path]})
 	}

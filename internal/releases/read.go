@@ -3,6 +3,7 @@ package releases
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"tiercel/cluster/model"
@@ -32,18 +33,10 @@ func (s Service) List(ctx context.Context, dir string) ([]*messages.Release, err
 
 // Directories returns up to model.MaxListLimit directories below dir that have releases. dir may be "/". A directory
 // whose plain files were deleted is in no other listing.
-func (s Service) Directories(ctx context.Context, dir string) (dirs []string, _ error) {
+func (s Service) Directories(ctx context.Context, dir string) ([]string, error) {
 	dir = model.AsDirectory(dir)
-	page, err := s.Store.List(ctx, &messages.List{
-		Header: &messages.Header{CheckedOnly: true}, Tenant: s.Tenant, Prefix: release.Below(dir),
-		Delimiter: "/" + model.ReleaseSegment + "/",
-	})
-	for _, store := range page.GetPrefixes() {
-		if place, _ := release.Parse(store); place.Directory != dir {
-			dirs = append(dirs, place.Directory)
-		}
-	}
-	return dirs, err
+	page, err := s.list(ctx, &messages.List{Of: messages.List_RELEASE_DIRECTORIES, Prefix: dir})
+	return slices.DeleteFunc(slices.Clone(page.GetPrefixes()), func(d string) bool { return d == dir }), err
 }
 
 // Get returns a release of exactly this directory.

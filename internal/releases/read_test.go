@@ -85,9 +85,9 @@ func (s *stores) List(_ context.Context, req *messages.List) (*messages.ListRepl
 }
 
 func TestDirectories_AreThoseBelowThatHaveReleases(t *testing.T) {
-	store := &stores{groups: []string{"/.s3/releases/m/.@/files/1/odd/.@/", "/.s3/releases/m/a/b/.@/"}}
+	store := &stores{groups: []string{"/m/", "/m/a/b/"}}
 	dirs, err := Service{Store: store}.Directories(t.Context(), "/m")
 	require.NoError(t, err)
 	assert.Equal(t, []string{"/m/a/b/"}, dirs)
-	assert.Equal(t, []string{"/.s3/releases/m/", "/.@/"}, []string{store.asked.Prefix, store.asked.Delimiter})
+	assert.Equal(t, "/m/", store.asked.Prefix)
 }

@@ -7,8 +7,6 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -34,11 +32,8 @@ func parseDeadline(key, kind string) (at uint64, owner string, ok bool) {
 
 // planBy returns what some rules say about a row. It does not consider what the row may have to wait for.
 func (c *State) planBy(rules lifecycle.Rules, tenant, path string, row *messages.FileRow) lifecycle.Plan {
-	if model.StagingOf(path) != "" { // it ends with its area
+	if namespace.SpaceOf(path) != "" { // it ends with its staging area or its release
 		return lifecycle.Plan{}
-	}
-	if model.InReleasesDir(path) {
-		return lifecycle.Plan{RemoveAt: c.releaseDeadline(tenant, path, row)}
 	}
 	return rules.Plan(lifecycle.File{
 		Path: path, Row: row, BornMs: int64(row.AgesFromMs), Versioned: c.RuleFor(tenant, path) != nil,
@@ -80,10 +75,7 @@ func Deadlines(p lifecycle.Plan) (keys string) {
 
 // scheduled reports whether a file row may have deadlines, or need some.
 func (c *State) scheduled(tenant, path string) bool {
-	if place, _ := release.Parse(path); place.Kind == release.KindFile {
-		return false
-	}
-	return c.Scans > 0 || c.Lifecycle[tenant] != nil || model.InRecordsDir(path)
+	return (c.Scans > 0 || c.Lifecycle[tenant] != nil) && namespace.SpaceOf(path) == ""
 }
 
 // Schedule replaces the deadlines of the row at a key by those of its present plan.
@@ -92,6 +84,8 @@ func (c *State) Schedule(key string) {
 		c.setDeadlines(key, c.StagingPlan(name))
 	} else if name, isUpload := strings.CutPrefix(key, table.PrefixMultipart); isUpload {
 		c.setDeadlines(key, c.UploadPlan(name))
+	} else if OfReleases(key) {
+		c.setDeadlines(key, c.ReleasePlan(key))
 	} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); c.scheduled(tenant, path) {
 		c.setDeadlines(key, c.Plan(tenant, path, c.FileAt(key)))
 	}

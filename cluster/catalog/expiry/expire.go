@@ -14,7 +14,6 @@ import (
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/catalog/versions"
 	"tiercel/cluster/lock"
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -98,6 +97,10 @@ func (c *State) expireRows(e core.Entry) {
 			}
 			continue
 		}
+		if OfReleases(owner) {
+			rows += c.expireRelease(e, owner)
+			continue
+		}
 		tenant, path := namespace.SplitFileKey(owner[len(table.PrefixFile):])
 		switch row := c.FileAt(owner); {
 		case !c.Due(c.Plan(tenant, path, row).RemoveAt):
@@ -111,8 +114,6 @@ func (c *State) expireRows(e core.Entry) {
 			}
 			gaps[tenant] = append(gaps[tenant], versions.GapOf(path, row))
 			c.totals().Versions = c.totals().Versions.Plus(1, row.SizeBytes)
-		case model.InReleasesDir(path):
-			rows += c.expireRelease(e, tenant, path)
 		default:
 			c.deleteByRule(e, tenant, path)
 			c.totals().Expired = c.totals().Expired.Plus(1, row.SizeBytes)

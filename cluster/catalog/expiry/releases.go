@@ -1,24 +1,31 @@
 package expiry
 
 import (
+	"strings"
+
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
+	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
-// releaseDeadline returns when Expire acts on a row of a release, or 0.
-func (c *State) releaseDeadline(tenant, path string, row *messages.FileRow) uint64 {
-	place, _ := release.Parse(path)
-	switch {
-	case place.Kind == release.KindCurrent && c.surplusRelease(tenant, place.Directory) != nil:
-		return 1
-	case place.Kind == release.KindID && c.FindRelease(tenant, place.Directory, place.Key).GetDeleted():
-		return releases.LeasedUntil(row)
+// OfReleases reports whether a key is that of a release's id row, or of a directory with releases.
+func OfReleases(key string) bool {
+	return strings.HasPrefix(key, table.ReleaseIDs.Prefix) || strings.HasPrefix(key, table.ReleaseDirs.Prefix)
+}
+
+// ReleasePlan returns when Expire acts on such a row.
+func (c *State) ReleasePlan(key string) (p lifecycle.Plan) {
+	if tenant, dir, id := releases.SplitKey(key); id == "" && c.surplusRelease(tenant, dir) != nil {
+		p.RemoveAt = 1
+	} else if row := c.IDRow(tenant, dir, id); row.GetDeleted() != nil {
+		p.RemoveAt = releases.LeasedUntil(row)
 	}
-	return 0
+	return p
 }
 
 // surplusRelease returns the next release of a directory that keep_releases deletes, or nil.
@@ -33,17 +40,20 @@ func (c *State) surplusRelease(tenant, dir string) *messages.Release {
 	return release.Surplus(c.SpareOldestUnsent(tenant, dir, c.Releases(tenant, dir)), limit)
 }
 
-// expireRelease acts on a row in the store of a directory whose deadline has come. It returns about how many rows it
-// has read or removed.
-func (c *State) expireRelease(e core.Entry, tenant, path string) int {
-	place, _ := release.Parse(path)
-	if place.Kind == release.KindID {
-		r := c.FindRelease(tenant, place.Directory, place.Key)
+// expireRelease acts on the deadline of a ReleasePlan. It returns about how many rows it has read or removed.
+func (c *State) expireRelease(e core.Entry, key string) int {
+	if !c.Due(c.ReleasePlan(key).RemoveAt) {
+		c.Schedule(key)
+		return 0
+	}
+	tenant, dir, id := releases.SplitKey(key)
+	if id != "" {
+		r := c.FindRelease(tenant, dir, id)
 		c.NoteRemoval(e, tenant)
 		c.DropUnleased(tenant, r)
 		return int(r.Files)
 	}
-	r := c.surplusRelease(tenant, place.Directory)
+	r := c.surplusRelease(tenant, dir)
 	c.DispatchLinked(core.Entry{Index: e.Index, ByRule: true, Cmd: &messages.Command{
 		ProposedUnixMs: e.Cmd.ProposedUnixMs,
 		Kind: &messages.Command_ChangeRelease{ChangeRelease: &messages.ChangeRelease{

@@ -1,13 +1,13 @@
 package expiry
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/lock"
@@ -75,31 +75,25 @@ func (c *State) effect(m *messages.List) (sum *messages.LifecycleEffect, next st
 			*to = (*to).Plus(1, row.SizeBytes)
 		}
 	}
-	prefixes := []string{namespace.FileKey(m.Tenant, m.Prefix),
-		namespace.FileKey(m.Tenant, namespace.OldBegin+m.Prefix)}
-	if stores := namespace.FileKey(m.Tenant, release.Below(m.Prefix)); !strings.HasPrefix(stores, prefixes[0]) {
-		prefixes = append(prefixes, stores)
-		slices.Sort(prefixes)
-	}
-	for _, prefix := range prefixes {
+	for _, prefix := range []string{ // in key order
+		releases.DirKey(m.Tenant, m.Prefix), namespace.FileKey(m.Tenant, m.Prefix),
+		namespace.FileKey(m.Tenant, namespace.OldBegin+m.Prefix),
+	} {
 		for key, _ := c.Seek(max(prefix, m.After)); strings.HasPrefix(key, prefix); key, _ = c.Seek(key + "\x00") {
 			if c.Exhausted() {
 				return sum, key
 			}
-			_, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
-			if place, _ := release.Parse(path); place.Kind == release.KindCurrent {
-				all := c.Releases(m.Tenant, place.Directory)
-				for _, r := range release.AllSurplus(all, rules.For(place.Directory).KeepReleases) {
+			if dir, ok := strings.CutPrefix(key, releases.DirKey(m.Tenant, "")); ok {
+				for _, r := range release.AllSurplus(c.Releases(m.Tenant, dir), rules.For(dir).KeepReleases) {
 					sum.Versions = sum.Versions.Plus(r.Files, r.SizeBytes)
 				}
-				// The other rows of the store follow this one, and count for nothing.
-				key = namespace.FileKey(m.Tenant, release.Store(place.Directory)) + "\xff"
 				continue
 			}
 			row := c.FileAt(key)
-			if row == nil || row.DeleteMarker || model.InRecordsDir(path) {
+			if row == nil || row.DeleteMarker {
 				continue
 			}
+			_, path := namespace.SplitFileKey(key[len(table.PrefixFile):])
 			p := c.planBy(rules, m.Tenant, path, row)
 			expired := c.Due(p.RemoveAt)
 			count(&sum.Versions, row, row.Old() && expired)

@@ -187,17 +187,20 @@ func (c *State) noteStamp(l *End, path string, stamp *messages.LinkStamp, delete
 
 // linkEntry returns the state of a path, without its pending row.
 func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
-	row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path))
-	if row == nil {
-		state := c.deletedEntry(l, path)
+	state := &messages.LinkEntry{Path: path}
+	if place, _ := release.Parse(path); place.Kind == release.KindName {
+		row := c.RecordRow(l.Row.Scope.Tenant, path)
+		state.Release, state.Stamp = row.GetRelease(), row.GetLinkStamp()
+	} else if row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path)); row != nil {
+		state.Row, state.Stamp, state.Lost = row, row.LinkStamp, c.AnyVolumeFaulty() && c.Unreadable(row)
+	}
+	if !state.Present() {
+		state = c.deletedEntry(l, path)
 		if floor, _ := c.floorOver(l, path); link.Compare(floor, state.Stamp) > 0 {
 			return &messages.LinkEntry{Path: path, Stamp: floor}
 		}
-		return state
-	}
-	state := &messages.LinkEntry{Path: path, Row: row, Lost: c.AnyVolumeFaulty() && c.Unreadable(row)}
-	if row.LinkStamp.GetLink() == l.Row.Scope.Id {
-		state.Stamp = row.LinkStamp
+	} else if state.Stamp.GetLink() != l.Row.Scope.Id {
+		state.Stamp = nil
 	}
 	return state
 }

@@ -10,6 +10,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/license"
 	"tiercel/cluster/link"
@@ -220,6 +221,7 @@ func (c *State) removeLink(l *End) {
 func (c *State) scanLinked(l *End) {
 	if tenant := l.Row.Scope.Tenant; c.Lifecycle[tenant] != nil {
 		c.Reschedule(namespace.FileKey(tenant, "/"))
+		c.Reschedule(releases.DirKey(tenant, "/"))
 	}
 }
 

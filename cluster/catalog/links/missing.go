@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -32,20 +33,18 @@ func (c *State) missingAt(l *End, path string) *messages.LinkEntry {
 // noteMissing records an offered file that was not applied, unless link.MaxMissing paths are recorded already.
 // alone says that the offer has no other entries, so that a release was found to be incomplete.
 func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
-	old, most, row := c.missingAt(l, in.Path), uint64(link.MaxMissing), &messages.FileRow{}
-	row.SizeBytes = contentBytes(in.Path, in.Row)
+	old, most := c.missingAt(l, in.Path), uint64(link.MaxMissing)
 	outdated := link.Compare(in.Stamp, old.GetStamp()) < 0
 	// A release cannot arrive unless it is recorded, and a restored sender no longer has the newer one.
-	if model.InReleasesDir(in.Path) {
-		most, row.Meta = most+model.MaxReleases, in.Row.Meta
-		outdated = outdated && !alone
+	if in.Release != nil {
+		most, outdated = most+model.MaxReleases, outdated && !alone
 	}
 	if old == nil && l.Row.Missing >= most || outdated {
 		return
 	}
-	if stored := filesDirOf(in.Path, row); stored != "" {
-		if old != nil && filesDirOf(in.Path, old.Row) != stored {
-			c.endIncomplete(l, filesDirOf(in.Path, old.Row))
+	if stored := filesDirOf(in.Path, in.Release); stored != "" {
+		if old != nil && filesDirOf(in.Path, old.Release) != stored {
+			c.endIncomplete(l, filesDirOf(in.Path, old.Release))
 		}
 		c.Set(l.incompleteKey(stored), in.Path)
 	}
@@ -53,11 +52,11 @@ func (c *State) noteMissing(l *End, in *messages.LinkEntry, alone bool) {
 		l.Row.Missing++
 		c.Touch(l)
 	}
-	c.SetRow(l.missingKey(in.Path), &messages.LinkEntry{
-		Row:     row,
+	c.SetRow(l.missingKey(in.Path), brief(&messages.LinkEntry{
+		Row: in.Row, Release: in.Release,
 		Stamp:   &messages.LinkStamp{Epoch: in.Stamp.Epoch, TimeUs: in.Stamp.TimeUs, Origin: in.Stamp.Origin},
 		Pending: &messages.LinkPending{Change: in.Pending.GetChange()},
-	})
+	}))
 }
 
 // forgetMissing ends the wait of a path for each change that done accepts.
@@ -69,19 +68,19 @@ func (c *State) forgetMissing(l *End, path string, done func(*messages.LinkEntry
 		c.Remove(l.missingKey(path))
 		l.Row.Missing--
 		c.Touch(l)
-		if stored := filesDirOf(path, in.Row); stored != "" {
+		if stored := filesDirOf(path, in.Release); stored != "" {
 			c.endIncomplete(l, stored)
 		}
 	}
 }
 
 // filesDirOf returns the stored directory of the files of a release, or "" if the path is not that of its record.
-func filesDirOf(path string, record *messages.FileRow) string {
+func filesDirOf(path string, r *messages.Release) string {
 	place, ok := release.Parse(path)
 	if !ok {
 		return ""
 	}
-	return release.FilesDir(place.Directory, release.FromRecord(place.Directory, record).GetId())
+	return release.FilesDir(place.Directory, r.GetId())
 }
 
 // endIncomplete stops accepting the files of a release.
@@ -93,7 +92,7 @@ func (c *State) endIncomplete(l *End, stored string) {
 // dropIncomplete removes the files that have arrived of a release, unless it is complete.
 func (c *State) dropIncomplete(l *End, stored string) {
 	place, _ := release.Parse(stored)
-	if tenant := l.Row.Scope.Tenant; !c.Exists(namespace.FileKey(tenant, release.IDPath(place.Directory, place.Key))) {
+	if tenant := l.Row.Scope.Tenant; !c.Exists(releases.IDKey(tenant, place.Directory, place.Key)) {
 		c.DropReleaseFiles(tenant, &messages.Release{Directory: place.Directory, Id: place.Key})
 	}
 }
@@ -117,8 +116,7 @@ func (c *State) limitIncomplete(l *End) {
 	c.Remove(key)
 	files := 0
 	for _, stored := range c.KeysBelow(l.incompleteKey("")) {
-		if place, _ := release.Parse(stored); !c.Exists(namespace.FileKey(tenant,
-			release.IDPath(place.Directory, place.Key))) {
+		if place, _ := release.Parse(stored); !c.Exists(releases.IDKey(tenant, place.Directory, place.Key)) {
 			c.Ascend(namespace.FileKey(tenant, stored), func(string, string) bool { files++; return true })
 		}
 	}

@@ -82,27 +82,29 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 		if state.Evicted {
 			c.noteEvicted(e, l, state.Path, state.Stamp)
 		}
-		if state.Row == nil && (state.Stamp == nil || state.Evicted || state.Lost) {
+		if !state.Present() && (state.Stamp == nil || state.Evicted || state.Lost) {
 			continue
 		}
 		if state.Stamp == nil {
-			stamp := &messages.LinkStamp{
-				Link: l.Row.Scope.Id, TimeUs: link.Micros(state.Row.ModifiedUnixMs), Origin: c.linkOrigin(),
+			stamp := &messages.LinkStamp{Link: l.Row.Scope.Id, Origin: c.linkOrigin()}
+			if state.Release != nil {
+				stamp.TimeUs = link.Micros(state.Release.CreatedUnixMs)
+				c.stampRecord(l, state.Path, stamp)
+			} else {
+				stamp.TimeUs = link.Micros(state.Row.ModifiedUnixMs)
+				c.stampPath(e, l, state.Path, state.Row, stamp)
 			}
-			c.stampPath(e, l, state.Path, state.Row, stamp)
 		}
-		c.enqueueCopy(l, state.Path, state.Row, max(f.Pending.GetSinceUnixMs(), 0))
+		c.enqueueCopy(l, state.Path, state.ContentBytes(), max(f.Pending.GetSinceUnixMs(), 0))
 	}
 	return &messages.CommandResult{Version: e.Index}
 }
 
-// enqueueCopy queues a stamped path for a walk. row is its file, or nil.
-func (c *State) enqueueCopy(l *End, path string, row *messages.FileRow, since int64) {
+// enqueueCopy queues a stamped path for a walk. bytes is the size of its content.
+func (c *State) enqueueCopy(l *End, path string, bytes uint64, since int64) {
 	p := c.dequeue(l, path)
 	if p == nil {
-		p = &messages.LinkPending{
-			Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: contentBytes(path, row),
-		}
+		p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: bytes}
 	}
 	l.Row.Changes++
 	p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.Row.Changes

@@ -132,10 +132,13 @@ func (c *State) readLinkedPaths(l *End, q *messages.LinkQuery, page *messages.Li
 	return nil
 }
 
-// brief removes all but the size from the row of an entry.
+// brief removes all but the size from the file of an entry, and all but size and id from its release.
 func brief(state *messages.LinkEntry) *messages.LinkEntry {
 	if state.Row != nil {
 		state.Row = &messages.FileRow{SizeBytes: state.Row.SizeBytes}
+	}
+	if r := state.Release; r != nil {
+		state.Release = &messages.Release{Id: r.Id, SizeBytes: r.SizeBytes}
 	}
 	return state
 }

@@ -8,6 +8,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
@@ -89,10 +90,10 @@ func (c *State) checkEntries(l *End, entries []*messages.LinkEntry) *messages.Co
 	scope, seen := l.Row.Scope, make(map[string]bool, len(entries))
 	for i, in := range entries {
 		path := in.GetPath()
-		valid := c.CheckName(scope.Tenant, path) == nil
+		valid := c.CheckName(scope.Tenant, path) == nil && in.Release == nil
 		if place, ok := release.Parse(path); ok {
 			valid = place.Kind == release.KindName && validRecord(in, place) ||
-				place.Kind == release.KindFile && in.Row != nil
+				place.Kind == release.KindFile && in.Row != nil && in.Release == nil
 		}
 		if i >= link.MaxEntries || seen[path] || !valid || !link.Covers(scope, scope.Tenant, path) {
 			return refusal.BadField("entries")
@@ -109,9 +110,8 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		return refused
 	}
 	for _, in := range entries {
-		if place, _ := release.Parse(in.Path); !validStamp(l, in.Stamp) ||
-			in.Row != nil && place.Kind != release.KindName &&
-				c.CheckAttributes(e, link.Attributes(l.Row.Scope.Tenant, in)) != nil {
+		if !validStamp(l, in.Stamp) ||
+			in.Row != nil && c.CheckAttributes(e, link.Attributes(l.Row.Scope.Tenant, in)) != nil {
 			return refusal.BadField("entries")
 		}
 	}
@@ -137,8 +137,8 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		switch {
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)
-		case place.Kind == release.KindName && in.Row == nil:
-			stored := c.Exists(namespace.FileKey(l.Row.Scope.Tenant, in.Path))
+		case place.Kind == release.KindName && in.Release == nil:
+			stored := c.Exists(releases.RecordKey(l.Row.Scope.Tenant, in.Path))
 			if stored && deleted {
 				verdict = messages.LinkVerdict_LINK_INCOMPLETE
 				break
@@ -151,7 +151,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 			verdict = c.applyOffered(e, l, in, moved[i])
 		}
 		res.Verdicts[i] = byte(verdict)
-		if verdict != messages.LinkVerdict_LINK_DONE && in.Row != nil && place.Kind != release.KindFile {
+		if verdict != messages.LinkVerdict_LINK_DONE && in.Present() && place.Kind != release.KindFile {
 			c.noteMissing(l, in, len(entries) == 1)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/catalog/storage"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
@@ -90,7 +91,7 @@ func (change *releaseChange) carries(path string) bool {
 // noteReleaseChange stamps and queues what a successful command has done.
 func (c *State) noteReleaseChange(e core.Entry, change *releaseChange, res *messages.CommandResult) {
 	l, old := change.l, change.record
-	switch row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, old.Path)); {
+	switch row := c.RecordRow(l.Row.Scope.Tenant, old.Path); {
 	case res.Created || change.action == messages.ChangeRelease_ACTIVATE:
 		c.noteActivation(e, change, res.Release)
 	case row == nil:
@@ -194,21 +195,23 @@ func (c *State) requestWalk(l *End) {
 func (c *State) queueRecord(
 	e core.Entry, l *End, path string, stamp *messages.LinkStamp, unsent ...*messages.LinkPending,
 ) {
-	row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, path))
-	c.stampPath(e, l, path, row, stamp)
-	p := c.newPending(e, l, contentBytes(path, row))
-	if row == nil {
+	r := c.stampRecord(l, path, stamp)
+	p := c.newPending(e, l, r.GetSizeBytes())
+	if r == nil {
 		p.Queue = messages.LinkQueue_LINK_DELETED
 	}
 	c.enqueueAfter(l, path, p, append(unsent, c.dequeue(l, path)))
 }
 
-// contentBytes returns how much content a pending path has. row may be nil.
-func contentBytes(path string, row *messages.FileRow) uint64 {
-	if model.InReleasesDir(path) {
-		return release.FromRecord("", row).GetSizeBytes()
+// stampRecord is stampPath for the address of a release. It returns the release, or nil if it is deleted.
+func (c *State) stampRecord(l *End, path string, stamp *messages.LinkStamp) *messages.Release {
+	row := c.RecordRow(l.Row.Scope.Tenant, path)
+	if row != nil {
+		row.LinkStamp = stamp
+		c.SetRow(releases.RecordKey(l.Row.Scope.Tenant, path), row)
 	}
-	return row.GetSizeBytes()
+	c.noteStamp(l, path, stamp, row == nil)
+	return row.GetRelease()
 }
 
 // SpareOldestUnsent marks the release of a directory that has waited longest for a link as kept. So that release can
@@ -234,6 +237,6 @@ func (c *State) SpareOldestUnsent(tenant, dir string, all []*messages.Release) [
 // scheduleRetention schedules keep_releases again if a path is a record that has entered or left the queues.
 func (c *State) scheduleRetention(l *End, path string) {
 	if place, ok := release.Parse(path); ok {
-		c.Planner.Schedule(namespace.FileKey(l.Row.Scope.Tenant, release.CurrentPath(place.Directory)))
+		c.Planner.Schedule(releases.DirKey(l.Row.Scope.Tenant, place.Directory))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/releases"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
@@ -23,7 +24,7 @@ func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 		c.Dropping(l.Row.Scope.Tenant, place.Directory, place.Key) {
 		return false
 	}
-	if c.Exists(namespace.FileKey(l.Row.Scope.Tenant, release.IDPath(place.Directory, place.Key))) {
+	if c.Exists(releases.IDKey(l.Row.Scope.Tenant, place.Directory, place.Key)) {
 		return local.Lost && link.HasContent(local.Row, in)
 	}
 	return local.Lost || !link.HasContent(local.Row, in)
@@ -40,7 +41,7 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 		return messages.LinkVerdict_LINK_DONE
 	}
 	paths := []string{place.Directory + place.Relative}
-	c.Ascend(namespace.FileKey(tenant, release.IDPath(place.Directory, "")), func(id, _ string) bool {
+	c.Ascend(releases.IDKey(tenant, place.Directory, ""), func(id, _ string) bool {
 		paths = append(paths, release.FilesDir(place.Directory, id)+place.Relative)
 		return len(paths) <= maxSearchedReleases
 	})

@@ -3,8 +3,6 @@ package links
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/releases"
@@ -17,10 +15,10 @@ import (
 
 // validRecord reports whether the offer of a record, or of its deletion, is well-formed.
 func validRecord(in *messages.LinkEntry, place release.Place) bool {
-	r := release.FromRecord(place.Directory, in.Row)
+	r := in.Release
 	return model.CheckReleaseDirectory(place.Directory) == nil && model.CheckReleaseName(place.Key) == nil &&
-		in.Path == release.NamePath(place.Directory, place.Key) &&
-		(r == nil || r.Name == place.Key && model.IsReleaseID(r.Id) && namespace.ValidMeta(in.Row.Meta))
+		in.Path == release.NamePath(place.Directory, place.Key) && in.Row == nil &&
+		(r == nil || r.Name == place.Key && model.IsReleaseID(r.Id) && (r.Staged == "" || model.IsReleaseID(r.Staged)))
 }
 
 // receiveRecord applies the record of a release if all its files are there. It activates the release unless the
@@ -35,7 +33,8 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 	if !alone {
 		return messages.LinkVerdict_LINK_INCOMPLETE
 	}
-	r := release.FromRecord(dir, in.Row)
+	r := release.Record(in.Release)
+	r.Directory = dir
 	files, complete := c.completeFiles(tenant, r)
 	if !complete {
 		return messages.LinkVerdict_LINK_INCOMPLETE
@@ -56,7 +55,7 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 		change.more.Files += 3 // the record, the id row, and the row that names the current release
 	}
 	if refused != nil || !c.roomForLosers(tenant, losers, change.more) ||
-		old == nil && len(c.KeysBelow(namespace.FileKey(tenant, release.NamePath(dir, "")))) >= model.MaxReleases {
+		old == nil && c.CountReleases(tenant, dir) >= model.MaxReleases {
 		return messages.LinkVerdict_LINK_NO_QUOTA
 	}
 	c.keepLosers(e, l, losers)
@@ -67,7 +66,7 @@ func (c *State) receiveRecord(e core.Entry, l *End, in *messages.LinkEntry, alon
 		c.DeleteRelease(e, tenant, old)
 	}
 	c.StoreRecord(e, tenant, r)
-	c.stampPath(e, l, in.Path, c.FileAt(namespace.FileKey(tenant, in.Path)), proto.CloneOf(in.Stamp))
+	c.stampRecord(l, in.Path, in.Stamp)
 	c.dequeue(l, in.Path)
 	if activates {
 		c.applyActivation(e, l, r, change, activation)

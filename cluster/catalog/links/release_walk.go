@@ -61,7 +61,7 @@ func (c *State) queueWithdrawn(l *End, path string, since int64) {
 	for _, f := range stored.Files {
 		path := dir + f.Path
 		if c.Exists(l.tombstoneKey(path)) && c.pendingAt(l, path) == nil && !c.linkEntry(l, path).Stamp.GetPublished() {
-			c.enqueueCopy(l, path, nil, since)
+			c.enqueueCopy(l, path, 0, since)
 		}
 	}
 }
@@ -91,11 +91,11 @@ func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntr
 	switch carrier := c.carrierOf(l, state); {
 	case carrier != "":
 		return c.linkEntry(l, carrier)
+	case state.Release != nil:
+		c.stampReleaseFiles(l, c.FindRelease(l.Row.Scope.Tenant, place.Directory, place.Key))
 	case state.Stamp.GetPublished(): // its release is gone
 		state.Stamp = link.Plain(state.Stamp)
 		c.stampPath(e, l, path, state.Row, state.Stamp)
-	case isRecord && state.Row != nil:
-		c.stampReleaseFiles(l, release.FromRecord(place.Directory, state.Row))
 	}
 	return state
 }
@@ -111,7 +111,7 @@ func (c *State) stampCurrentRelease(e core.Entry, l *End, dir string) {
 	}
 	activation := &messages.LinkStamp{
 		Link: l.Row.Scope.Id, Origin: c.linkOrigin(), Published: true,
-		TimeUs: link.Micros(c.FileAt(namespace.FileKey(tenant, release.CurrentPath(dir))).ModifiedUnixMs),
+		TimeUs: link.Micros(c.DirRow(tenant, dir).SinceUnixMs),
 	}
 	var same []*messages.ListedFile
 	var changed []string
@@ -136,7 +136,7 @@ func (c *State) stampCurrentRelease(e core.Entry, l *End, dir string) {
 		later.TimeUs++
 		row := c.FileAt(namespace.FileKey(tenant, path))
 		c.stampPath(e, l, path, row, later)
-		c.enqueueCopy(l, path, row, 0)
+		c.enqueueCopy(l, path, row.GetSizeBytes(), 0)
 	}
 	record := c.linkEntry(l, release.NamePath(dir, r.Name))
 	stamp := link.Plain(activation)
@@ -144,24 +144,23 @@ func (c *State) stampCurrentRelease(e core.Entry, l *End, dir string) {
 		stamp = link.Next(l.Row, record.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 	}
 	stamp.Activation = activation
-	c.stampPath(e, l, record.Path, record.Row, stamp)
-	c.enqueueCopy(l, record.Path, record.Row, 0)
+	c.stampRecord(l, record.Path, stamp)
+	c.enqueueCopy(l, record.Path, r.SizeBytes, 0)
 }
 
 // nextLinkedRecord returns the first path of a release's record in a scope that is at least from, or "".
 func (c *State) nextLinkedRecord(scope *messages.LinkScope, from string) string {
 	for _, dir := range scope.Prefixes {
 		for prefix := release.Below(dir); from < pastDirectory(prefix); {
-			key, _ := c.Seek(namespace.FileKey(scope.Tenant, max(from, prefix)))
-			if !strings.HasPrefix(key, namespace.FileKey(scope.Tenant, prefix)) {
+			key, _ := c.Seek(releases.RecordKey(scope.Tenant, max(from, prefix)))
+			if !strings.HasPrefix(key, releases.RecordKey(scope.Tenant, prefix)) {
 				break
 			}
-			path := key[len(namespace.FileKey(scope.Tenant, "")):]
-			place, _ := release.Parse(path)
-			if place.Kind == release.KindName && link.Covers(scope, scope.Tenant, path) {
+			path := key[len(releases.RecordKey(scope.Tenant, "")):]
+			if link.Covers(scope, scope.Tenant, path) {
 				return path
 			}
-			from = max(path+"\x00", release.NamePath(place.Directory, "")) // the records come last in a store
+			from = path + "\x00"
 		}
 	}
 	return ""
@@ -174,11 +173,11 @@ func (c *State) readReleaseFiles(l *End, q *messages.LinkQuery, page *messages.L
 	if len(q.Paths) != 1 || place.Kind != release.KindName || !link.Covers(scope, scope.Tenant, q.Paths[0]) {
 		return refusal.BadField("paths").Err("link")
 	}
-	r := release.FromRecord(place.Directory, c.FileAt(namespace.FileKey(scope.Tenant, q.Paths[0])))
+	r := c.RecordRow(scope.Tenant, q.Paths[0]).GetRelease()
 	if r == nil {
 		return nil
 	}
-	files, _, next := c.List(scope.Tenant, release.FilesDir(r.Directory, r.Id), "", q.After, model.MaxListLimit)
+	files, _, next := c.List(scope.Tenant, release.FilesDir(place.Directory, r.Id), "", q.After, model.MaxListLimit)
 	size := 0
 	for i, f := range files {
 		if size >= link.MaxPageBytes {

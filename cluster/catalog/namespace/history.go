@@ -251,7 +251,7 @@ func (c *State) keptLock(e core.Entry, file *messages.FileAttributes, old *messa
 // RuleFor returns the versioning rule that applies to a path or a prefix, or nil.
 func (c *State) RuleFor(tenant, path string) *messages.VersioningRow {
 	rules := c.Versioning[tenant]
-	if len(rules) == 0 || strings.HasPrefix(path, model.RecordsDir) || SpaceOf(path) == stagedBegin {
+	if len(rules) == 0 || SpaceOf(path) != "" {
 		return nil
 	}
 	for end := strings.LastIndexByte(path, '/'); end >= 0; end = strings.LastIndexByte(path[:end], '/') {

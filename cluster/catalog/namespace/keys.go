@@ -13,14 +13,20 @@ func FileKey(tenant, path string) string {
 	return table.PrefixFile + tenant + "\x00" + SpaceOf(path) + path
 }
 
-// stagedBegin precedes the paths of staged files in their keys. They are therefore outside of the key range of every
-// directory, and no walk over a directory has to skip them.
-const stagedBegin = "@"
+// These precede the paths of staged files and of the files of releases in their keys. Such files are therefore outside
+// of the key range of every directory, and no walk over a directory has to skip them.
+const (
+	stagedBegin   = "@"
+	releasedBegin = "="
+)
 
-// SpaceOf returns what precedes a path in the key of its current file.
+// SpaceOf returns what precedes a path in the key of its current file. It is empty for a file in a directory.
 func SpaceOf(path string) string {
 	if model.StagingOf(path) != "" {
 		return stagedBegin
+	}
+	if model.InReleasesDir(path) {
+		return releasedBegin
 	}
 	return ""
 }
@@ -55,7 +61,7 @@ func SplitFileKey(rest string) (tenant, path string) {
 	if name, old := strings.CutPrefix(path, OldBegin); old {
 		path, _, _ = strings.Cut(name, OldEnd)
 	}
-	return tenant, strings.TrimPrefix(path, stagedBegin)
+	return tenant, strings.TrimLeft(path, stagedBegin+releasedBegin)
 }
 
 func ManifestKey(id uint64, chunk uint32) string {

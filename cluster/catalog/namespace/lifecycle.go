@@ -9,7 +9,6 @@ import (
 
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/lifecycle"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -36,11 +35,9 @@ func (c *State) StoreRules(tenant, prefix string, rules lifecycle.Rules) bool {
 	if c.Lifecycle[tenant] = rules; len(rules) == 0 {
 		delete(c.Lifecycle, tenant)
 	}
-	for _, paths := range []string{
-		prefix, OldBegin + prefix, release.Below(prefix),
-	} {
-		c.Reschedule(FileKey(tenant, paths))
-	}
+	c.Reschedule(FileKey(tenant, prefix))
+	c.Reschedule(FileKey(tenant, OldBegin+prefix))
+	c.Reschedule(table.ReleaseDirs.Prefix + tenant + "\x00" + prefix)
 	c.Reschedule(table.Stagings.Prefix + StagingName(tenant, prefix))
 	c.Reschedule(table.PrefixMultipart + tenant + "\x00")
 	return true

@@ -27,7 +27,10 @@ type Survey struct {
 }
 
 // chargedTables are the tables whose rows count for quotas, in key order.
-var chargedTables = []string{table.PrefixBucket, table.PrefixCharge, table.PrefixMultipart, table.PrefixFile}
+var chargedTables = []string{
+	table.PrefixBucket, table.PrefixCharge, table.ReleaseIDs.Prefix, table.ReleaseDirs.Prefix, table.Releases.Prefix,
+	table.PrefixMultipart, table.PrefixFile,
+}
 
 // BeginSurvey starts a survey.
 func (c *State) BeginSurvey() {
@@ -162,6 +165,8 @@ func ChargeOfRow(row proto.Message) quota.Usage {
 		return quota.ChargeMultipart(row)
 	case *messages.BucketRow:
 		return quota.ChargeBucket(row)
+	case *messages.ReleaseRow, *messages.ReleaseIDRow, *messages.ReleaseDirectoryRow:
+		return quota.Usage{Files: 1}
 	}
 	return quota.Usage{}
 }

@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
@@ -171,8 +170,8 @@ func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *
 		c.DropReleaseFiles(tenant, a.Release)
 	}
 	if table.Activations.Delete(c, rowName(tenant, dir)) {
-		c.ReopenStaging(tenant, a.Request.From)                                 // unless it has ended
-		c.Planner.Schedule(namespace.FileKey(tenant, release.CurrentPath(dir))) // keep_releases has waited
+		c.ReopenStaging(tenant, a.Request.From) // unless it has ended
+		c.Planner.Schedule(DirKey(tenant, dir)) // keep_releases has waited
 	}
 	return res
 }

@@ -111,7 +111,7 @@ func (c *State) endCheck(e core.Entry, a *activation) *messages.CommandResult {
 		return refused
 	}
 	a.NeededFiles += 2 // the record and the id row
-	if !c.Exists(namespace.FileKey(m.Tenant, release.CurrentPath(m.Directory))) {
+	if !c.Exists(DirKey(m.Tenant, m.Directory)) {
 		a.NeededFiles++
 	}
 	if m.From == "" {

@@ -5,9 +5,7 @@ import (
 	"slices"
 
 	"tiercel/cluster/catalog/core"
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/model"
-	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -19,8 +17,7 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	} else if r == nil {
 		return noRelease(m.Directory, m.Name)
 	}
-	key := namespace.FileKey(m.Tenant, release.IDPath(r.Directory, r.Id))
-	row, res := c.FileAt(key), &messages.CommandResult{}
+	row, res := c.IDRow(m.Tenant, r.Directory, r.Id), &messages.CommandResult{}
 	id := cmp.Or(m.Lease, e.UniqueID())
 	row.Leases = slices.DeleteFunc(row.Leases, func(l *messages.ReleaseLease) bool {
 		return l.Id == id || c.Due(l.EndsMs)
@@ -28,11 +25,11 @@ func (c *State) changeLease(e core.Entry, m *messages.ChangeRelease) *messages.C
 	if !ending {
 		ends := c.Clock.RunningMs + 1000*uint64(m.LeaseSeconds)
 		if r.Deleted {
-			ends = min(ends, row.AgesFromMs+1000*model.MaxDeletedSeconds)
+			ends = min(ends, row.DeletedMs+1000*model.MaxDeletedSeconds)
 		}
 		res.Id, res.Release, row.Leases = id, r, addLease(row.Leases, id, ends)
 	}
-	c.SetRow(key, row)
+	c.SetRow(IDKey(m.Tenant, r.Directory, r.Id), row)
 	if r.Deleted {
 		c.DropUnleased(m.Tenant, r)
 	}
@@ -55,7 +52,7 @@ func addLease(leases []*messages.ReleaseLease, id, endsMs uint64) []*messages.Re
 }
 
 // LeasedUntil returns when the last lease in an id row ends. It is positive.
-func LeasedUntil(row *messages.FileRow) uint64 {
+func LeasedUntil(row *messages.ReleaseIDRow) uint64 {
 	until := uint64(1)
 	for _, l := range row.GetLeases() {
 		until = max(until, l.EndsMs)
@@ -63,13 +60,11 @@ func LeasedUntil(row *messages.FileRow) uint64 {
 	return until
 }
 
-// DropUnleased removes the files and the id row of a deleted release, or schedules that for the end of its leases.
+// DropUnleased removes the files and the id row of a deleted release, unless a lease holds them.
 func (c *State) DropUnleased(tenant string, r *messages.Release) {
-	path := release.IDPath(r.Directory, r.Id)
-	if row := c.FileAt(namespace.FileKey(tenant, path)); len(row.GetLeases()) > 0 && !c.Due(LeasedUntil(row)) {
-		c.Planner.Schedule(namespace.FileKey(tenant, path))
+	if row := c.IDRow(tenant, r.Directory, r.Id); len(row.Leases) > 0 && !c.Due(LeasedUntil(row)) {
 		return
 	}
 	c.DropReleaseFiles(tenant, r)
-	c.dropRecord(tenant, path)
+	c.removeCounted(tenant, IDKey(tenant, r.Directory, r.Id))
 }

@@ -87,7 +87,7 @@ func (c *State) begin(e core.Entry, a *activation) *messages.CommandResult {
 		}
 		return nil
 	}
-	if len(c.KeysBelow(namespace.FileKey(m.Tenant, release.NamePath(m.Directory, "")))) >= model.MaxReleases {
+	if c.CountReleases(m.Tenant, m.Directory) >= model.MaxReleases {
 		return refusal.New(model.ReasonReleasesFull, "releases", strconv.Itoa(model.MaxReleases))
 	}
 	return ended

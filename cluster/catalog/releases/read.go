@@ -1,10 +1,12 @@
 package releases
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
@@ -12,42 +14,36 @@ import (
 
 // Releases returns the releases of a directory, newest first.
 func (c *State) Releases(tenant, dir string) (all []*messages.Release) {
-	prefix, current := namespace.FileKey(tenant, release.NamePath(dir, "")), c.CurrentName(tenant, dir)
-	c.Ascend(prefix, func(name, value string) bool {
-		row := &messages.FileRow{}
-		intact := c.Decode(prefix+name, value, row)
-		r := release.FromRecord(dir, row)
-		r.Current = name == current
-		all = append(all, r)
-		return intact
+	prefix, current := rowName(tenant, release.NamePath(dir, "")), c.CurrentName(tenant, dir)
+	table.Releases.Scan(c, prefix, "", func(_ string, row *messages.ReleaseRow) bool {
+		row.Release.Directory, row.Release.Current = dir, row.Release.Name == current
+		all = append(all, row.Release)
+		return true
 	})
 	release.Sort(all)
 	return all
 }
 
 // CurrentName returns the name of a directory's current release, or "".
-func (c *State) CurrentName(tenant, dir string) string {
-	return c.FileAt(namespace.FileKey(tenant, release.CurrentPath(dir))).GetMeta()[release.MetaName]
-}
+func (c *State) CurrentName(tenant, dir string) string { return c.DirRow(tenant, dir).GetCurrent() }
 
 // FindRelease returns the release of a directory with a name or an id, or the current one, or nil. Only its id finds a
 // deleted release.
 func (c *State) FindRelease(tenant, dir, ref string) *messages.Release {
-	var byID *messages.Release
 	name, current := ref, c.CurrentName(tenant, dir)
 	if ref == model.LatestRelease {
 		name = current
 	} else if model.IsReleaseID(ref) {
-		byID = release.FromRecord(dir, c.FileAt(namespace.FileKey(tenant, release.IDPath(dir, ref))))
-		name = byID.GetName()
+		row := c.IDRow(tenant, dir, ref)
+		if r := row.GetDeleted(); r != nil {
+			r.Directory, r.Deleted = dir, true
+			return r
+		}
+		name = row.GetName()
 	}
-	r := release.FromRecord(dir, c.FileAt(namespace.FileKey(tenant, release.NamePath(dir, name))))
-	if byID != nil && r.GetId() != ref {
-		byID.Deleted = true
-		return byID
-	}
+	r := c.RecordRow(tenant, release.NamePath(dir, name)).GetRelease()
 	if r != nil {
-		r.Current = name == current
+		r.Directory, r.Current = dir, name == current
 	}
 	return r
 }
@@ -63,7 +59,7 @@ func (c *State) resolveRelease(tenant, path, ref string) (*messages.Release, *me
 		if r := c.FindRelease(tenant, dir, ref); r != nil {
 			return r, nil
 		}
-		if ref == model.LatestRelease && c.Exists(namespace.FileKey(tenant, release.CurrentPath(dir))) {
+		if ref == model.LatestRelease && c.Exists(DirKey(tenant, dir)) {
 			break
 		}
 	}
@@ -74,10 +70,15 @@ func noRelease(path, ref string) *messages.CommandResult {
 	return refusal.New(model.ReasonNoRelease, "path", path, "release", ref)
 }
 
-// ReleasePage answers a List of releases, of one release, or of its files.
+// ReleasePage answers a List of any kind that concerns releases.
 func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
 	reply := &messages.ListReply{}
-	if m.Of == messages.List_RELEASES {
+	switch m.Of {
+	case messages.List_RELEASE_DIRECTORIES:
+		return &messages.ListReply{Prefixes: c.directories(m)}
+	case messages.List_RELEASE_ROWS:
+		return c.rowPage(m)
+	case messages.List_RELEASES:
 		reply.Releases = c.Releases(m.Tenant, m.Prefix)
 		for _, r := range reply.Releases {
 			r.Directory = "" // or the reply could exceed the size of a message
@@ -99,6 +100,39 @@ func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
 		c.listRelease(m, r, reply)
 	}
 	return reply
+}
+
+// rowsPerPage keeps a page of the largest release rows within one message.
+const rowsPerPage = 200
+
+func (c *State) rowPage(m *messages.List) *messages.ListReply {
+	reply, page := &messages.ListReply{}, &messages.List{After: m.After, Limit: rowsPerPage}
+	reply.Next = table.Releases.Page(c, rowName(m.Tenant, ""), page, func(address string, row *messages.ReleaseRow) {
+		place, _ := release.Parse(address)
+		reply.ReleaseRows = append(reply.ReleaseRows, &messages.ListedRelease{Directory: place.Directory, Row: row})
+	})
+	for _, x := range reply.ReleaseRows {
+		x.Tenant, x.Owner = m.Tenant, c.DirRow(m.Tenant, x.Directory)
+	}
+	return reply
+}
+
+// directories returns the first directories with a prefix that have a release, even a deleted or an unfinished one.
+func (c *State) directories(m *messages.List) (dirs []string) {
+	root := table.ReleaseIDs.Prefix + rowName(m.Tenant, "")
+	limit := int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit))
+	for key, _ := c.Seek(root + m.Prefix); strings.HasPrefix(key, root+m.Prefix) && len(dirs) < limit; {
+		dir, _, _ := strings.Cut(key[len(root):], "\x00")
+		dirs = append(dirs, dir)
+		key, _ = c.Seek(root + dir + "\x01")
+	}
+	for _, a := range c.activationsOf(m.Tenant) {
+		if dir := a.Request.Directory; strings.HasPrefix(dir, m.Prefix) && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	slices.Sort(dirs)
+	return dirs[:min(len(dirs), limit)]
 }
 
 // listRelease adds a page of a release's files to a reply, with the paths of users.

@@ -2,7 +2,6 @@ package releases
 
 import (
 	"tiercel/cluster/catalog/core"
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -52,43 +51,24 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 
 // StoreRecord stores the record and the id row of a release whose files are stored.
 func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
-	for _, path := range []string{release.NamePath(r.Directory, r.Name), release.IDPath(r.Directory, r.Id)} {
-		c.setRecord(e, tenant, path, &messages.FileRow{Meta: release.Meta(r), ModifiedUnixMs: r.CreatedUnixMs})
-	}
+	c.putCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)),
+		&messages.ReleaseRow{Release: release.Record(r), Version: e.Index})
+	c.putCounted(tenant, IDKey(tenant, r.Directory, r.Id),
+		&messages.ReleaseIDRow{Name: r.Name, Leases: c.IDRow(tenant, r.Directory, r.Id).GetLeases()})
 	c.SetCurrent(e, tenant, r.Directory, c.CurrentName(tenant, r.Directory))
-}
-
-// setRecord stores an empty file that belongs to a release. It keeps the leases of the present
-// row. Its metadata is not charged.
-func (c *State) setRecord(e core.Entry, tenant, path string, row *messages.FileRow) {
-	key := namespace.FileKey(tenant, path)
-	old := c.FileAt(key)
-	row.Version, row.Tier = e.Index, uint32(model.TierCritical)
-	row.AgesFromMs, row.Leases = c.Clock.RunningMs, old.GetLeases()
-	c.SetRow(key, row)
-	c.Charge(tenant, row, old)
-}
-
-// dropRecord removes the row at a path, if there is one.
-func (c *State) dropRecord(tenant, path string) {
-	if row := c.FileAt(namespace.FileKey(tenant, path)); row != nil {
-		c.DropRow(tenant, path, row)
-	}
 }
 
 // SetCurrent records which release of a directory is current; with an empty name, none. Every change of the records
 // ends with it, because that row has the deadline of keep_releases.
 func (c *State) SetCurrent(e core.Entry, tenant, dir, name string) {
-	path := release.CurrentPath(dir)
-	switch key := namespace.FileKey(tenant, path); {
-	case !c.Has(namespace.FileKey(tenant, release.NamePath(dir, ""))):
-		c.dropRecord(tenant, path)
+	switch key := DirKey(tenant, dir); {
+	case !c.Has(RecordKey(tenant, release.NamePath(dir, ""))):
+		c.removeCounted(tenant, key)
 	case c.Exists(key) && name == c.CurrentName(tenant, dir):
 		c.Planner.Schedule(key)
 	default:
-		c.setRecord(e, tenant, path, &messages.FileRow{
-			Meta: map[string]string{release.MetaName: name}, ModifiedUnixMs: e.Cmd.ProposedUnixMs,
-		})
+		c.putCounted(tenant, key,
+			&messages.ReleaseDirectoryRow{Current: name, Version: e.Index, SinceUnixMs: e.Cmd.ProposedUnixMs})
 	}
 }
 
@@ -98,13 +78,11 @@ func (c *State) DeleteRelease(e core.Entry, tenant string, r *messages.Release) 
 	if current == r.Name {
 		current = ""
 	}
-	c.dropRecord(tenant, release.NamePath(r.Directory, r.Name))
+	c.removeCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)))
 	c.SetCurrent(e, tenant, r.Directory, current)
 	r.Current, r.Deleted = false, true
-	key := namespace.FileKey(tenant, release.IDPath(r.Directory, r.Id))
-	if row := c.FileAt(key); len(row.GetLeases()) > 0 {
-		row.AgesFromMs = c.Clock.RunningMs // model.MaxDeletedSeconds count from now
-		c.SetRow(key, row)
-	}
+	row := c.IDRow(tenant, r.Directory, r.Id)
+	row.Deleted, row.DeletedMs = release.Record(r), c.Clock.RunningMs
+	c.SetRow(IDKey(tenant, r.Directory, r.Id), row)
 	c.DropUnleased(tenant, r)
 }

@@ -33,6 +33,9 @@ var (
 	LifecycleRules   = declare[messages.LifecycleRule](PrefixLifecycle, small)
 	Links            = declare[messages.LinkRow](PrefixLink, small)
 
+	Releases        = declare[messages.ReleaseRow]("R/", large)
+	ReleaseIDs      = declare[messages.ReleaseIDRow]("L/", large)
+	ReleaseDirs     = declare[messages.ReleaseDirectoryRow]("N/", large)
 	Activations     = declare[messages.ActivationRow]("Q/", small)
 	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
 

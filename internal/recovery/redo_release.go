@@ -1,0 +1,65 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/archive"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+func releaseHash(x *messages.ListedRelease) uint64 {
+	return pathHash(x.Tenant, release.NamePath(x.Directory, x.Row.Release.Name))
+}
+
+// releases keeps what the lost part did to the releases of a tenant.
+func (k *fileSaver) releases(tenant string) {
+	for _, x := range k.listAll(&messages.List{Of: messages.List_RELEASE_ROWS, Tenant: tenant}).ReleaseRows {
+		if !k.unsure {
+			k.part.Paths = append(k.part.Paths, releaseHash(x))
+		}
+		if max(x.Row.Version, x.Owner.Version) >= k.from {
+			k.part.Releases = append(k.part.Releases, x)
+		}
+	}
+}
+
+// nameReleases tells operators what the lost part did to releases. It is not done again, because that would replace
+// what clients have stored in their directories since.
+func (r *redoing) nameReleases(ctx context.Context, tenants []string) error {
+	var notes []string
+	owner := func(x *messages.ListedRelease) string { return x.Directory + " of tenant " + x.Tenant }
+	note := func(x *messages.ListedRelease, format string, args ...any) {
+		notes = append(notes, owner(x)+": "+fmt.Sprintf(format, args...))
+	}
+	now, current := map[uint64]*messages.Release{}, map[string]string{}
+	for _, tenant := range tenants {
+		found, err := r.listAll(ctx, &messages.List{Of: messages.List_RELEASE_ROWS, Tenant: tenant})
+		if err != nil {
+			return err
+		}
+		for _, x := range found.ReleaseRows {
+			now[releaseHash(x)], current[owner(x)] = x.Row.Release, x.Owner.Current
+			if _, had := slices.BinarySearch(r.part.Paths, releaseHash(x)); !had &&
+				x.Row.Version < max(r.gap.Common, r.gap.From) {
+				note(x, "perhaps the release %s was deleted; it is not deleted again", x.Row.Release.Name)
+			}
+		}
+	}
+	for _, x := range r.part.Releases {
+		if x.Row.Version >= r.part.From && !proto.Equal(now[releaseHash(x)], x.Row.Release) {
+			note(x, "the release %s was published or changed; if it is missing, its files are under %s",
+				x.Row.Release.Name, archive.LostFound)
+		}
+		if x.Owner.Version >= r.part.From && current[owner(x)] != x.Owner.Current {
+			note(x, "the current release was %q", x.Owner.Current)
+		}
+	}
+	slices.Sort(notes)
+	r.named = append(r.named, slices.Compact(notes)...)
+	return nil
+}
