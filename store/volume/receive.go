@@ -99,7 +99,7 @@ func (v *Store) Settle(id model.VolumeID, end uint64, want []byte, again bool) (
 	case own:
 		err = vol.sameDigest(op, vol.meta.digest[:], digest)
 	default:
-		err = v.checkRecords(vol, end)
+		_, err = v.checkRecords(vol, end)
 	}
 	if err != nil {
 		return nil, err
@@ -135,14 +135,21 @@ func unreadable(op string, vol *volume, err error) error {
 	return files.Error(code, op, fmt.Sprintf("volume %d cannot be read", vol.id), err)
 }
 
-// checkRecords verifies every record up to end, which must be a record boundary.
-func (v *Store) checkRecords(vol *volume, end uint64) error {
+// checkRecords verifies every record up to end, which must be a record boundary. It returns the digest.
+func (v *Store) checkRecords(vol *volume, end uint64) (digest []byte, _ error) {
 	const op = "check volume"
 	f, err := v.fs.OpenReadOnly(volName(vol.tier, vol.id))
 	if err != nil {
-		return files.Unavailable(err, op, "volume %d cannot be opened", vol.id)
+		return nil, files.Unavailable(err, op, "volume %d cannot be opened", vol.id)
 	}
-	return closed(f, checkAll(f, vol.id, end))
+	d := newDigester(f, end)
+	if err := checkAll(d, vol.id, end); err != nil {
+		return nil, closed(f, err)
+	}
+	if digest, err = d.sum(); err != nil {
+		err = files.Unavailable(err, op, "volume %d cannot be read", vol.id)
+	}
+	return digest, closed(f, err)
 }
 
 func checkAll(f vfs.File, id model.VolumeID, end uint64) error {

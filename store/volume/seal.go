@@ -45,16 +45,13 @@ func (v *Store) Seal(id model.VolumeID, end uint64) (digest []byte, err error) {
 	if err := vol.endWriter(); err != nil {
 		return nil, files.Unavailable(err, op, "the writer of volume %d cannot be closed", id)
 	}
-	if err := v.checkRecords(vol, end); err != nil {
+	sum, err := v.checkRecords(vol, end)
+	if err != nil {
 		if model.CodeOf(err) == model.CodeCorrupt {
 			state := vol.snapshot()
 			vol.publish(state.End, state.Watermark, err.Error())
 		}
 		return nil, err
-	}
-	sum, err := v.digest(vol, end)
-	if err != nil {
-		return nil, files.Unavailable(err, op, "volume %d cannot be read", id)
 	}
 	meta := vol.meta
 	meta.sealed, meta.sealedEnd, meta.watermark = true, end, max(meta.watermark, end)
@@ -81,12 +78,50 @@ func (v *Store) digest(vol *volume, end uint64) ([]byte, error) {
 
 // digestOf reads the file up to end.
 func digestOf(f vfs.File, end uint64) ([]byte, error) {
-	hash := xxh3.New()
-	n, err := io.CopyBuffer(onlyWriter{hash}, io.NewSectionReader(f, 0, int64(end)), make([]byte, files.WindowBytes))
-	if err == nil && n < int64(end) {
+	return newDigester(f, end).sum()
+}
+
+// digester computes the digest of a file from the reads of a scan, so that the file is read only once.
+type digester struct {
+	vfs.File
+	hash        *xxh3.Hasher
+	hashed, end int64
+}
+
+func newDigester(f vfs.File, end uint64) *digester {
+	return &digester{File: f, hash: xxh3.New(), end: int64(end)}
+}
+
+// ReadAt implements io.ReaderAt.
+func (d *digester) ReadAt(p []byte, offset int64) (int, error) {
+	if err := d.catchUp(min(offset, d.end)); err != nil {
+		return 0, err
+	}
+	n, err := d.File.ReadAt(p, offset)
+	if to := min(offset+int64(n), d.end); to > d.hashed {
+		_, _ = d.hash.Write(p[d.hashed-offset : to-offset]) // it never fails
+		d.hashed = to
+	}
+	return n, err
+}
+
+// catchUp hashes the bytes before an offset that the scan has not read.
+func (d *digester) catchUp(to int64) error {
+	missing := to - d.hashed
+	if missing <= 0 {
+		return nil
+	}
+	buffer := make([]byte, min(missing, files.WindowBytes))
+	n, err := io.CopyBuffer(onlyWriter{d.hash}, io.NewSectionReader(d.File, d.hashed, missing), buffer)
+	if d.hashed += n; err == nil && n < missing {
 		err = io.ErrUnexpectedEOF
 	}
-	sum := hash.Sum128().Bytes()
+	return err
+}
+
+func (d *digester) sum() ([]byte, error) {
+	err := d.catchUp(d.end)
+	sum := d.hash.Sum128().Bytes()
 	return sum[:], err
 }
 
