@@ -6,7 +6,7 @@ const (
 	// WindowsEvery is the interval between two calls of Windows.Next.
 	WindowsEvery = 50 * time.Millisecond
 	// targetQueue is how long the content in flight to a node may wait in the queues of the network.
-	targetQueue = 2 * time.Millisecond
+	targetQueue = 3 * time.Millisecond
 	// farRoundTrip is the round trip above which a connection is left to TCP.
 	farRoundTrip = 10 * time.Millisecond
 	// minSegments keeps delayed acknowledgements and fast retransmission working.
