@@ -133,7 +133,7 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 			break
 		}
 		place, _ := release.Parse(in.Path)
-		verdict := messages.LinkVerdict_LINK_DONE
+		var verdict messages.LinkVerdict
 		switch {
 		case place.Kind == release.KindFile:
 			verdict = c.applyOfferedReleaseFile(e, l, in)

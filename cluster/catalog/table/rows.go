@@ -9,7 +9,7 @@ import (
 
 // CachedRow is a struct that caches a row. It is written back at the end of a batch.
 type CachedRow interface {
-	mark() *Marks
+	CacheMarks() *Marks
 	Key() string
 	// Encoded returns the row's value for the present content of the struct.
 	Encoded(c *State) string
@@ -21,11 +21,12 @@ type Marks struct {
 	Gone  bool // deleted; must not be written again
 }
 
-func (m *Marks) mark() *Marks { return m }
+// CacheMarks implements a part of CachedRow for the rows that embed Marks.
+func (m *Marks) CacheMarks() *Marks { return m }
 
 // Touch marks a cached row as changed.
 func (c *State) Touch(r CachedRow) {
-	if m := r.mark(); !m.dirty {
+	if m := r.CacheMarks(); !m.dirty {
 		m.dirty = true
 		c.Dirty = append(c.Dirty, r)
 	}
@@ -153,7 +154,7 @@ func (c *State) AscendRange(from, to string, fn func(key, value string) bool) {
 // WriteBack stores the cached rows that have changed. The order does not matter, because the hash is a sum.
 func (c *State) WriteBack() {
 	for _, r := range c.Dirty {
-		m := r.mark()
+		m := r.CacheMarks()
 		m.dirty = false
 		if !m.Gone {
 			c.Set(r.Key(), r.Encoded(c))
@@ -165,7 +166,7 @@ func (c *State) WriteBack() {
 
 // Uncache stores a cached row if it has changed. The struct must not be used again.
 func (c *State) Uncache(r CachedRow) {
-	if m := r.mark(); m.dirty {
+	if m := r.CacheMarks(); m.dirty {
 		c.Set(r.Key(), r.Encoded(c))
 		m.Gone = true
 	}
