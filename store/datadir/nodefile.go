@@ -236,10 +236,16 @@ func (d *Dir) saveNode(n NodeFile) error {
 	if err != nil {
 		return model.Errorf(model.CodeInternal, op, "node.yaml cannot be encoded: %w", err)
 	}
+	held := d.ballastBytes()
 	for { // a worker that cannot store a new epoch accepts no order to delete a volume
 		err = files.Unavailable(files.Replace(d.FS, nodeFile, data), op, "node.yaml cannot be written")
 		if model.CodeOf(err) != model.CodeClusterFull || !d.releaseBallast() {
-			return err
+			break
 		}
 	}
+	if left := d.ballastBytes(); left < held { // the old file has freed the space, and the next write needs it
+		_, free, _ := d.FS.Usage()
+		_ = d.resizeBallast(min(held, left+free)) // KeepBallast tries again
+	}
+	return err
 }

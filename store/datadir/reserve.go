@@ -33,8 +33,8 @@ func (d *Dir) KeepBallast(size int64) int64 {
 	case err != nil:
 	case free >= 4*size:
 		want = size
-	case held < least && free >= 2*least:
-		want = least
+	case held < least: // after a start, before the log takes the space
+		want = min(least, held+free/2)
 	case held > least && free < size/2:
 		want = max(held/2, least)
 	}
