@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -11,18 +12,39 @@ import (
 	"tiercel/messages"
 )
 
-// filled writes files of every tier into a cluster that serves, so that some volumes
-// are sealed, and waits until every copy is where it should be.
+// filled makes a cluster with sealed volumes of all tiers. It stores files on one node, adds the others, and waits
+// until every copy is where it should be.
 func filled(t *testing.T, seed uint64, nodes int) *probe {
 	t.Helper()
+	p := newProbeWith(t, Params{Seed: seed, Nodes: nodes, Still: true}, func(p *probe) { p.story.addHost() })
+	p.fillTiers()
+	for range nodes - 1 {
+		p.story.addHost()
+	}
+	sealed := func(v *messages.VolumeRow) bool { return v.State == messages.VolumeState_SEALED }
+	require.True(t, p.story.world.RunUntil(func() bool {
+		return p.story.formed(nodes) && slices.ContainsFunc(p.catalogRows(), sealed)
+	}, 2*time.Minute))
+	p.story.world.Run(3 * masterHeartbeatInterval)
+	p.wholeAgain("after the nodes have joined")
+	return p
+}
+
+// filledEvenly stores the files of filled when all nodes have joined. Its volumes may still be open.
+func filledEvenly(t *testing.T, seed uint64, nodes int) *probe {
+	t.Helper()
 	p := newProbeOf(t, Params{Seed: seed, Nodes: nodes, Still: true})
+	p.fillTiers()
+	p.wholeAgain("after the first writes")
+	return p
+}
+
+func (p *probe) fillTiers() {
 	for n := range 30 {
 		for _, dir := range []string{"models", "sessions", "cache"} {
 			p.large(fmt.Sprintf("/%s/%d", dir, n), fmt.Sprintf("value %s %d", dir, n), 4000)
 		}
 	}
-	p.wholeAgain("after the first writes")
-	return p
 }
 
 // large stores a value of so many bytes.

@@ -124,7 +124,7 @@ func (p *probe) workersOf(h *host) []string {
 // The master dies and the licence expires before a new master is elected. All operations that preserve or serve data
 // keep working.
 func TestStory_ALicenceThatEndsDuringAFailoverStopsNoReadDeleteRepairOrDrain(t *testing.T) {
-	p := filled(t, 552, 6)
+	p := filledEvenly(t, 552, 6)
 	require.Nil(t, p.install(license.Enterprise, 10*time.Second).Error)
 	p.story.world.Run(9 * time.Second)
 	old := p.story.master()

@@ -105,7 +105,7 @@ func TestStory_OfThreeNodesASlowOneHoldsUpOnlyWhatNeedsACopyOnEach(t *testing.T)
 }
 
 func TestStory_RepairCopiesToASlowDiskOnlyWhereNoOtherIsFree(t *testing.T) {
-	p := filled(t, 1311, 4)
+	p := filledEvenly(t, 1311, 4)
 	slow, dies := p.story.hosts[1], p.story.hosts[3] // in one rack: a copy of the one would go to the other
 	p.host = p.story.hosts[0]
 	slow.node.SlowDisk(150*time.Millisecond, time.Hour)
