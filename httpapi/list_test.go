@@ -63,7 +63,7 @@ func (w *world) listAll(t *testing.T, tenant, query string) (all []string) {
 }
 
 func TestJSONBody_IsReadStrictly(t *testing.T) {
-	w := inMemory(t, Config{})
+	w := overTCP(t, Config{}) // a pipe cannot be half closed, so it would lose the response to an oversized body
 	post := func(body string) reply {
 		return w.do("POST", "http://tiercel/api/v1/storage/move", strings.NewReader(body))
 	}

@@ -111,7 +111,8 @@ func (n *network) Ask(ctx context.Context, to *actor.PID, msg messages.Headed) (
 		elapse(ctx, time.Duration(m.Header.BudgetMs)*time.Millisecond)
 		return nil, model.Errorf(model.CodeDeadlineExceeded, "ask", "no answer: %w", context.DeadlineExceeded)
 	}
-	elapse(ctx, link.roundTrip)
+	// Requests of the same instant arrive in the order of the file. Otherwise Go's scheduler would decide the results.
+	elapse(ctx, link.roundTrip+time.Duration((m.Extent.Offset*model.MaxExtentBytes+m.From)/reads.BlockBytes))
 	if size > reads.SmallBytes {
 		select {
 		case link.busy <- struct{}{}:
