@@ -35,6 +35,9 @@ func (m *troubledMaster) Status(context.Context, ...string) (*messages.ClusterSt
 			{DiskType: "ssd", TotalBytes: 10, UsedBytes: 4, FreeBytes: 5, FullDisks: []string{"a"}},
 		},
 		Jobs: []*messages.JobRow{{Kind: messages.JobKind_DRAIN, State: messages.JobState_PAUSED}},
+		Network: &messages.NetworkStatus{
+			Cut: 20, Slow: 21, Saturated: 22, SlowLinks: []*messages.SlowLink{{Host: "a"}, {Host: "b"}},
+		},
 	}, nil
 }
 
@@ -71,7 +74,8 @@ func TestMetrics_TheMasterShowsWhatAQuorumConfirms(t *testing.T) {
 		`jobs{kind="drain",state="paused"} 1`, `brake_engaged 1`, `archive_lag_seconds 6.5`, `debt_bytes{tier="1"} 11`,
 		`debt_age_seconds{tier="1"} 12`, `volumes{state="sealed",tier="1"} 13`, `volumes{problem="lost",tier="1"} 14`,
 		`volumes{problem="stranded",tier="1"} 15`, `used_bytes{tenant="a"} 7`, `limit_bytes{tenant="b"} 8`,
-		`hosts_in_maintenance 1`,
+		`hosts_in_maintenance 1`, `slow_links 2`,
+		`pairs{problem="cut"} 20`, `pairs{problem="slow"} 21`, `pairs{problem="saturated"} 22`,
 		`dead_bytes 16`, `pinned_bytes{kind="backup"} 17`, `lifecycle_files_total{reason="evicted"} 18`,
 		`lifecycle_bytes_total{reason="evicted"} 19`,
 	} {

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -179,6 +180,49 @@ func TestSpread_ADownloadUsesTheNearHoldersAndSurvivesOne(t *testing.T) {
 			assert.Zero(t, f.authorized[3].Load(), "it is in another datacenter")
 		})
 	}
+}
+
+// slowHolder is a transport that takes keepAliveEvery for each piece, on the clock of synctest.
+type slowHolder struct{}
+
+func (slowHolder) RoundTrip(r *http.Request) (*http.Response, error) {
+	sleep(r.Context(), keepAliveEvery)
+	w := httptest.NewRecorder()
+	sendWeights(w, r, bytes.NewReader(weights))
+	return w.Result(), nil
+}
+
+// stalledBody counts its reads, and blocks them until done is closed.
+type stalledBody struct {
+	done  <-chan struct{}
+	reads atomic.Int64
+}
+
+func (b *stalledBody) Read([]byte) (int, error) {
+	b.reads.Add(1)
+	<-b.done
+	return 0, errStalled
+}
+
+func TestSpread_ADownloadDoesNotWaitForTheResponseThatPinsItsVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, err := New(Options{Server: "node:1", NoSpread: true})
+		require.NoError(t, err)
+		defer c.Close()
+		c.http.Transport = slowHolder{}
+		sink := &memorySink{}
+		d := &download{
+			c: c, path: "/w", sink: sink, progress: func(int64) {},
+			info: Info{ETag: `"1"`, SizeBytes: int64(len(weights))},
+		}
+		ctx, w := newWatch(t.Context(), time.Hour, errStalled)
+		defer w.stop()
+		whole := &stalledBody{done: ctx.Done()}
+		require.NoError(t, d.copyPieces(t.Context(), w, whole))
+		assert.NoError(t, ctx.Err(), "the pieces have waited until the response timed out")
+		assert.EqualValues(t, 1, whole.reads.Load())
+		assert.True(t, sink.String() == string(weights))
+	})
 }
 
 func TestSpread_ADamagedPieceFailsTheDownload(t *testing.T) {
