@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/messages"
 )
@@ -79,4 +80,24 @@ func TestRelease_ChargesLargeMetadataForEachRow(t *testing.T) {
 	assert.Equal(t, plain+1000, r.usedBytes())
 	r.mustDo(deleteFile(llm+"w", nil))
 	assert.Zero(t, r.usedBytes())
+}
+
+// Voters apply different batches, and must still end each step at the same row.
+func TestWork_DoesNotDependOnBatches(t *testing.T) {
+	work := func(batched bool) (all []table.Work) {
+		r := newRig(t)
+		if batched {
+			r.c.Begin()
+			defer r.c.End()
+		}
+		for _, cmd := range []*messages.Command{
+			keyed("k", r.put(llm+"w", 5)), publishFrom("", llm, "a"), publishFrom("", llm, "b"),
+			deleteFile(llm+"w", nil), changeRelease(messages.ChangeRelease_DELETE, llm, "a"),
+		} {
+			require.Empty(t, r.inBudget(cmd).Code)
+			all = append(all, r.c.Work())
+		}
+		return all
+	}
+	assert.Equal(t, work(false), work(true), "the work depends on batches")
 }

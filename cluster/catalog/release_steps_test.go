@@ -124,6 +124,7 @@ func TestLargeRelease_AppearsInOneStepAndSurvivesRestarts(t *testing.T) {
 	r.inBudget(changeRelease(messages.ChangeRelease_DELETE, llm, "b"))
 	assert.Empty(t, r.bySize(llm, "b"))
 	r.finishInBackground()
+	assert.Equal(t, r.index, r.c.RemovedAt())
 	_, files := r.used()
 	assert.EqualValues(t, manyFiles, files)
 }
@@ -250,6 +251,10 @@ func TestLargeRelease_ReservesItsQuota(t *testing.T) {
 	cmd := publishFrom("", llm, "a")
 	r.stepTo(messages.ActivationRow_COPY, cmd)
 	r.refusesFor("quota", r.put("/other", uint64(used/2)))
+	neighbor := r.put("/other", 1)
+	neighbor.GetPutFile().File.Tenant = "def"
+	r.inBudget(setQuota("def", 1))
+	assert.Empty(t, r.inBudget(neighbor).Code, "a tenant with a similar name")
 	require.True(t, r.inSteps(cmd).Created)
 }
 

@@ -40,6 +40,9 @@ func TestIdempotencyKey_IsBoundToWhatItWasUsedFor(t *testing.T) {
 	crc := keyed("k", r.put("/a", 10))
 	crc.GetPutFile().File.Crc32C++
 	r.refuses(model.CodeConflict, crc)
+	colliding := keyed("k", r.put("/a", 10))
+	colliding.GetPutFile().File.Fingerprint++
+	r.refuses(model.CodeConflict, colliding)
 	other := keyed("k", r.put("/b", 10))
 	other.GetPutFile().File.Tenant = "other"
 	r.mustDo(other) // a key belongs to its tenant
@@ -127,6 +130,8 @@ func TestIdempotencyKey_ItemsOfInterleavedBatchesShareRowsAndKeepTheirResults(t 
 	for _, key := range keys {
 		assert.Equal(t, first[key], r.mustDo(keyed(key, r.put("/"+key[1:], 10))).Version, key)
 	}
+	r.mustDo(keyed(" zA", r.put("/z", 10)))
+	assert.Equal(t, 2, r.ix.count("i/"), "the oldest row makes room for three keys")
 }
 
 func TestIdempotencyKey_ManyTenantsDisplaceTheKeysOfThoseWithTheMost(t *testing.T) {
@@ -141,4 +146,18 @@ func TestIdempotencyKey_ManyTenantsDisplaceTheKeysOfThoseWithTheMost(t *testing.
 	}
 	assert.InDelta(t, 74, r.ix.count("i/"), 1)
 	r.refuses(model.CodeConflict, keyed("k", r.put("/other", 10)))
+}
+
+// All voters must choose the same queue. Here it is that of the row that was just stored.
+func TestIdempotencyKey_OfEqualQueuesTheFirstByNameIsTrimmed(t *testing.T) {
+	r := newRig(t) // keeps 75 in all
+	r.load(75, func(i int) *messages.Command {
+		put := keyed("k", r.put("/a", 10))
+		put.GetPutFile().File.Tenant = fmt.Sprint("t", i)
+		return put
+	})
+	for _, key := range []string{" xA", " xB", " xC"} {
+		r.mustDo(keyed(key, r.put("/a", 10)))
+		require.Zero(t, r.ix.count("i/default"))
+	}
 }

@@ -29,6 +29,10 @@ func TestBackupPin_KeepsItsNewestSnapshot(t *testing.T) {
 	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id + 1}))
 	r.mustDo(setPin(&messages.SetPin{Id: id, Snapshot: id}))
 	assert.Equal(t, id+1, r.c.Cluster().Pins[0].Snapshot)
+	expires := r.c.Cluster().Pins[0].ExpiresAtMs
+	r.pass(time.Second)
+	r.mustDo(setPin(&messages.SetPin{Id: id}))
+	assert.Equal(t, expires, r.c.Cluster().Pins[0].ExpiresAtMs, "a late renewal")
 }
 
 // Backups that are rotated by release overlap like those that expire. Otherwise their volumes are never compacted.

@@ -117,3 +117,46 @@ func TestStaging_EndsWithItsBucket(t *testing.T) {
 	r.pass(time.Second)
 	assert.Zero(t, r.usedBytes())
 }
+
+func TestStaging_RejectsThePartsOfAnUploadOnceItHasEnded(t *testing.T) {
+	r := newRig(t)
+	area := r.staging(llm)
+	r.mustDo(beginUpload(partOf("u", ""), area+"w"))
+	part := r.part("1", 1)
+	r.mustDo(discard(area))
+	for _, cmd := range []*messages.Command{
+		r.putPart(partOf("u", "2"), 1), compose(file(area+"w", 10), part), beginUpload(partOf("v", ""), area+"w"),
+	} {
+		r.refusesFor(model.ReasonStagingEnded, cmd)
+	}
+}
+
+func TestStaging_CompactionDoesNotChangeItsIdleTime(t *testing.T) {
+	r := newRig(t)
+	r.mustDo(setRule(&messages.LifecycleRule{Prefix: llm, AbortUploadsAfterSeconds: 10}))
+	area, target := r.staging(llm), r.mustDo(createVolume(1, "n-1")).Id
+	r.mustDo(r.put(area+"old", 1))
+	r.pass(9 * time.Second)
+	r.mustDo(r.putInto(target, area+"new", 1))
+	r.pass(5 * time.Second)
+	r.retired(1)
+	r.evacuate(1, target)
+	r.pass(4 * time.Second)
+	assert.NotEmpty(t, r.stagings(), "the area has expired early")
+	r.pass(2 * time.Second)
+	assert.Empty(t, r.stagings())
+}
+
+func TestStaging_ThatIsSealedEndsWithItsPublish(t *testing.T) {
+	r := largeRig(t)
+	r.inBudget(setRule(&messages.LifecycleRule{Prefix: llm, AbortUploadsAfterSeconds: 1}))
+	area := r.inBudget(changeRelease(messages.ChangeRelease_STAGE, llm, "")).Details["path"]
+	r.fill(area, 0, manyFiles/2, 1)
+	cmd := publishFrom(area, llm, "a")
+	require.NotEmpty(t, r.inBudget(cmd).Unfinished)
+	r.inBudget(r.expire(2 * time.Second))
+	require.NotEmpty(t, r.stagings(), "a sealed area has expired")
+	require.Equal(t, model.ReasonStagingSealed, r.inBudget(discard(area)).Details["reason"])
+	require.True(t, r.inSteps(cmd).Created)
+	assert.Equal(t, model.ReasonStagingEnded, r.inBudget(r.put(area+"late", 1)).Details["reason"])
+}

@@ -3,12 +3,14 @@ package catalog_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/messages"
@@ -91,4 +93,49 @@ func TestMultipart_UploadsEndWithTheirBucket(t *testing.T) {
 	r.refuses(model.CodeNotFound, begin("b", 0))
 	assert.Equal(t, []string{"0=0"}, r.multiparts())
 	assert.Empty(t, r.c.Miscounted())
+}
+
+func TestMultipart_IsNotCompletedIfAnAssembledPartIsLost(t *testing.T) {
+	r := newRig(t)
+	a := r.part("a", 2)
+	r.mustDo(assemble(a))
+	r.mustDo(seal(1, 1, 0))
+	r.mustDo(truncate(1, "n-1", r.volume(1).Members[0].ReplicaGen, 50))
+	r.refusesFor("upload_lost", compose(file("/f", 20), a))
+}
+
+func TestMultipart_APartThatIsSentAgainNeedsNoQuotaAndSurvivesALateRemoval(t *testing.T) {
+	r := newRig(t)
+	first := r.part("a", 1)
+	r.limit(r.usedBytes())
+	second := r.part("a", 1)
+	r.mustDo(changeUpload(&messages.ChangeMultipart{
+		Action: messages.ChangeMultipart_REMOVE_PARTS, Parts: []*messages.ComposePart{first},
+	}))
+	r.mustDo(compose(file("/f", 10), second))
+}
+
+func TestMultipart_ALongerRuleAppliesBeforeAllDeadlinesAreUpdated(t *testing.T) {
+	const uploads = core.ExpiryRowsPerEntry + 1
+	r := largeRig(t)
+	r.applyBounded(setRule(&messages.LifecycleRule{Prefix: "/", AbortUploadsAfterSeconds: 1}))
+	r.load(uploads, func(i int) *messages.Command { return beginUpload(partOf(fmt.Sprint(i), ""), "/f") })
+	r.applyBounded(setRule(&messages.LifecycleRule{Prefix: "/", AbortUploadsAfterSeconds: 100}))
+	r.finishInBackground()
+	_, files := r.used()
+	assert.EqualValues(t, uploads, files)
+}
+
+func TestMultipart_AListingStopsAtTheBudgetAndContinues(t *testing.T) {
+	const uploads = 600
+	r := largeRig(t)
+	r.load(uploads, func(i int) *messages.Command {
+		cmd := beginUpload(partOf(fmt.Sprint(i), ""), "/f")
+		cmd.GetChangeMultipart().File.Meta = map[string]string{"k": strings.Repeat("v", 8000)}
+		return cmd
+	})
+	first := r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default"})
+	require.NotEmpty(t, first.Next)
+	rest := r.c.Page(&messages.List{Of: messages.List_UPLOADS, Tenant: "default", After: first.Next})
+	assert.Equal(t, uploads, len(first.Uploads)+len(rest.Uploads))
 }

@@ -40,3 +40,20 @@ func TestPasses_OneForEachWorkerUnlessTheTargetsLackRoom(t *testing.T) {
 	assert.Equal(t, []compaction.Pass{{Source: "a", Volumes: []uint64{1, 2, 3, 4}}}, s.Passes(due, nil))
 	assert.Empty(t, s.Passes(due, passes[:1]))
 }
+
+func TestPlan_OneTierDoesNotDelayAnother(t *testing.T) {
+	rows := append(mostlyDead(retiring, "aaaaa"), volume(99, open, 0, 5))
+	rows[4].State, rows[4].Tier, rows[5].Tier = sealed, 2, 2
+	assert.Len(t, compaction.Plan(rows, nil, roomy), 1)
+}
+
+func TestPasses_ReadAVolumeOnceAndFromADamagedCopyOnlyIfAllAre(t *testing.T) {
+	s, due := compaction.Space{}, mostlyDead(retiring, "a")
+	due[0].Members = append(due[0].Members, &messages.VolumeMember{Node: "b", Verified: true})
+	from := func(node string) []compaction.Pass { return []compaction.Pass{{Source: node, Volumes: []uint64{1}}} }
+	assert.Empty(t, s.Passes(due, from("a")))
+	due[0].Members[0].Damaged = true
+	assert.Equal(t, from("b"), s.Passes(due, nil))
+	due[0].Members[1].Damaged = true
+	assert.Equal(t, from("a"), s.Passes(due, nil))
+}

@@ -30,4 +30,6 @@ func TestHonored_DownloadsHoldVolumesWithinTheirTenantsAllowance(t *testing.T) {
 	assert.Equal(t, []uint64{1, 2, 4}, held(), "live content and a second reader cost nothing")
 	req.Short = true
 	assert.Equal(t, []uint64{1, 4}, held())
+	pins[4].Kind = messages.PinKind_PIN_LINK
+	assert.Equal(t, []uint64{1, 3, 4}, held(), "a link needs no allowance")
 }

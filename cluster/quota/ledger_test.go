@@ -204,3 +204,17 @@ func TestFitsFiles_ALimitOnBytesAlsoBoundsEmptyFiles(t *testing.T) {
 	assert.True(t, quota.FitsFiles(row, 2), "an explicit limit replaces the implied one")
 	assert.True(t, quota.FitsFiles(nil, 1<<40))
 }
+
+func TestReserve_ATenantAboveItsLimitCanReplaceAllItsFilesAtOnce(t *testing.T) {
+	l, a := quota.NewLedger(), account(1, 2<<30)
+	replace := func(write uint64, fits bool) {
+		req := ask(write, 0)
+		req.Bytes = 1 << 30
+		reserve(t, l, a, req, fits)
+	}
+	replace(1, true)
+	replace(2, true)
+	replace(3, false)
+	l.Release(ask(1, 0).Key)
+	replace(3, true)
+}
