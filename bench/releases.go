@@ -37,7 +37,7 @@ func releasesCommand(ctx context.Context, w io.Writer, arguments []string) error
 	flags := b.flags("releases")
 	flags.Var(&b.large, "large", "size of the release whose publishing is compared with that of 1 MiB")
 	flags.IntVar(&b.files, "files", 10_000, "in the release of many files")
-	flags.IntVar(&b.many, "many", 0, "only measure how a publish of this many `files` delays another tenant")
+	flags.IntVar(&b.many, "many", 0, "only measure how renames and a publish of so many `files` delay another tenant")
 	flags.Var(&b.size, "size", "of the model that is loaded")
 	flags.IntVar(&b.shards, "shards", 8, "files of the model, and of the releases of 1 MiB and of --large")
 	flags.IntVar(&b.rounds, "rounds", 3, "of each measurement")
@@ -48,7 +48,7 @@ func releasesCommand(ctx context.Context, w io.Writer, arguments []string) error
 	}
 	fmt.Fprintln(w, machine())
 	if b.many > 0 {
-		return b.withServer(b.publishingMany)
+		return b.withServer(b.delays)
 	}
 	if err := b.withServer(b.publishing); err != nil {
 		return err
@@ -279,21 +279,52 @@ func verifyShards(dir string, shards int, shardBytes int64) error {
 	return nil
 }
 
-// publishingMany measures another tenant's PUTs before and during the publish of --many files.
-func (b *releaseBench) publishingMany(s *server) error {
+// delays measures another tenant's PUTs while the server is idle, publishes --many files, and renames --files files.
+func (b *releaseBench) delays(s *server) error {
 	const idleTime = 10 * time.Second
 	c := newConn(s.http, time.Hour)
 	defer c.close()
 	if err := stageBatches(c, 0, b.many, 100); err != nil {
 		return err
 	}
-	fmt.Fprint(b.out, "\n| PUTs of another tenant | seconds | p50 ms | p99 ms | slowest ms |\n|---|--:|--:|--:|--:|\n")
+	fmt.Fprint(b.out, "\n| PUTs of another tenant | seconds | PUT/s | p50 ms | p99 ms | slowest ms |\n"+
+		"|---|--:|--:|--:|--:|--:|\n")
 	if err := b.putsDuring(s, "idle", func() error { time.Sleep(idleTime); return nil }); err != nil {
 		return err
 	}
-	return b.putsDuring(s, fmt.Sprintf("during a publish of %d files", b.many), func() error {
+	if err := b.putsDuring(s, fmt.Sprintf("during a publish of %d files", b.many), func() error {
 		return publish(c, "/models/many", 0, b.many)
-	})
+	}); err != nil {
+		return err
+	}
+	if err := stageBatches(c, 1, b.files, 100); err != nil {
+		return err
+	}
+	return b.putsDuring(s, fmt.Sprintf("during renames of %d files", b.files), func() error { return renames(s) })
+}
+
+// renames repeats the most expensive request from many connections: it moves the staged files back and forth.
+func renames(s *server) error {
+	const connections, length = 16, 15 * time.Second
+	var running sync.WaitGroup
+	dirs, errs, began := [2]string{stagingDir, "/models/renamed/"}, make([]error, connections), time.Now()
+	for i := range connections {
+		running.Go(func() {
+			c := newConn(s.http, time.Minute)
+			defer c.close()
+			for n := i; errs[i] == nil && time.Since(began) < length; n++ {
+				a, err := c.do(request{
+					method: "POST", path: "/api/v1/storage/move", header: "Content-Type: application/json\r\n",
+					body: fmt.Appendf(nil, `{"from":%q,"to":%q}`, dirs[n%2], dirs[1-n%2]),
+				})
+				if code := failure(a, err, 200); code != "" && !slices.Contains([]int{404, 429, 503}, a.status) {
+					errs[i] = fmt.Errorf("rename: %s", code)
+				}
+			}
+		})
+	}
+	running.Wait()
+	return errors.Join(errs...)
 }
 
 // putsDuring sends about a hundred PUTs of 4 KiB a second until work returns, and prints their latency.
@@ -303,6 +334,7 @@ func (b *releaseBench) putsDuring(s *server, name string, work func() error) err
 	done, began := make(chan error, 1), time.Now()
 	go func() { done <- work() }()
 	var puts loadgen.Histogram
+	count := 0.0
 	for body := make([]byte, 4<<10); len(done) == 0; time.Sleep(10 * time.Millisecond) {
 		sent := time.Now()
 		a, err := c.do(request{
@@ -313,9 +345,11 @@ func (b *releaseBench) putsDuring(s *server, name string, work func() error) err
 			return fmt.Errorf("PUT %s: %s", name, code)
 		}
 		puts.Record(time.Since(sent))
+		count++
 	}
 	ms := func(q float64) float64 { return 1000 * puts.Quantile(q).Seconds() }
-	fmt.Fprintf(b.out, "| %s | %.0f | %.1f | %.1f | %.1f |\n", name, time.Since(began).Seconds(), ms(0.5), ms(0.99),
-		ms(1))
+	seconds := time.Since(began).Seconds()
+	fmt.Fprintf(b.out, "| %s | %.0f | %.0f | %.1f | %.1f | %.1f |\n",
+		name, seconds, count/seconds, ms(0.5), ms(0.99), ms(1))
 	return <-done
 }

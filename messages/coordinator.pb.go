@@ -606,7 +606,9 @@ type CommitOutcome struct {
 	Proposal      uint64                 `protobuf:"varint,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	Result        *CommandResult         `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
 	Index         uint64                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`
-	Dropped       bool                   `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"` // never entered the log: propose again with the same sequence
+	Dropped       bool                   `protobuf:"varint,4,opt,name=dropped,proto3" json:"dropped,omitempty"`                   // never entered the log: propose again with the same sequence
+	WorkRows      uint64                 `protobuf:"varint,5,opt,name=work_rows,json=workRows,proto3" json:"work_rows,omitempty"` // catalog -> coordinator: table.Work.InRows
+	PauseUs       int64                  `protobuf:"varint,6,opt,name=pause_us,json=pauseUs,proto3" json:"pause_us,omitempty"`    // coordinator -> gateway: before the tenant's next bulk command (pace.Bulk)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,6 +669,20 @@ func (x *CommitOutcome) GetDropped() bool {
 		return x.Dropped
 	}
 	return false
+}
+
+func (x *CommitOutcome) GetWorkRows() uint64 {
+	if x != nil {
+		return x.WorkRows
+	}
+	return 0
+}
+
+func (x *CommitOutcome) GetPauseUs() int64 {
+	if x != nil {
+		return x.PauseUs
+	}
+	return 0
 }
 
 // PUT /tiers/{id}/config, and settings.
@@ -1063,12 +1079,14 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\bcommands\x18\x02 \x03(\v2\x13.tiercel.v1.CommandR\bcommands\"p\n" +
 	"\vCommitReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x125\n" +
-	"\boutcomes\x18\x02 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\"\x8e\x01\n" +
+	"\boutcomes\x18\x02 \x03(\v2\x19.tiercel.v1.CommitOutcomeR\boutcomes\"\xc6\x01\n" +
 	"\rCommitOutcome\x12\x1a\n" +
 	"\bproposal\x18\x01 \x01(\x04R\bproposal\x121\n" +
 	"\x06result\x18\x02 \x01(\v2\x19.tiercel.v1.CommandResultR\x06result\x12\x14\n" +
 	"\x05index\x18\x03 \x01(\x04R\x05index\x12\x18\n" +
-	"\adropped\x18\x04 \x01(\bR\adropped\"\xd0\x01\n" +
+	"\adropped\x18\x04 \x01(\bR\adropped\x12\x1b\n" +
+	"\twork_rows\x18\x05 \x01(\x04R\bworkRows\x12\x19\n" +
+	"\bpause_us\x18\x06 \x01(\x03R\apauseUs\"\xd0\x01\n" +
 	"\n" +
 	"ChangeTier\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +

@@ -127,5 +127,7 @@ func (c *Catalog) applyOne(ctx *runtime.Context, e *messages.LogEntry) (*message
 	if cmd.Proposal == 0 || cmd.Origin != string(ctx.Runtime().Node()) {
 		return nil, nil
 	}
-	return &messages.CommitOutcome{Proposal: cmd.Proposal, Result: result, Index: e.Index}, nil
+	return &messages.CommitOutcome{
+		Proposal: cmd.Proposal, Result: result, Index: e.Index, WorkRows: c.cat.Work().InRows(),
+	}, nil
 }

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -326,6 +327,7 @@ func (g *Gateway) onCommitted(ctx *runtime.Context, m *messages.CommitReply) {
 			continue
 		}
 		o.index = out.Index
+		g.pauseLane(ctx, o.bulkLane, time.Duration(out.PauseUs)*time.Microsecond)
 		g.finishOrRetry(ctx, o, out.Result)
 	}
 }

@@ -52,9 +52,10 @@ type Gateway struct {
 	ops      map[uint64]*op
 	opens    []*queuedOpen // uploads that wait for a master
 	lanes    map[string][]*op
-	held     int64 // body bytes in ops
-	begin    []*op // waiting for a volume
-	later    []*op // were refused a volume; retried after a pause
+	paused   map[string]bool // bulk lanes
+	held     int64           // body bytes in ops
+	begin    []*op           // waiting for a volume
+	later    []*op           // were refused a volume; retried after a pause
 	beginAt  time.Time
 	beginReq uint64
 
@@ -84,7 +85,7 @@ func New(cfg Config) *Gateway {
 	return &Gateway{
 		cfg: cfg, ops: make(map[uint64]*op), lanes: make(map[string][]*op), uploads: make(map[uint64]*upload),
 		reads: reads{lookups: make(map[uint64]*readBatch)}, watched: make(map[string]uint64),
-		forwards:  make(map[uint64]*forward),
+		forwards: make(map[uint64]*forward), paused: make(map[string]bool),
 		transfers: make(map[uint64]*transfer), abandoned: make(map[requester]bool),
 	}
 }
@@ -152,6 +153,8 @@ func (g *Gateway) Receive(ctx *runtime.Context, msg any) {
 		g.onRetryBegin(ctx)
 	case gatherDue:
 		g.onGatherDue(ctx)
+	case pauseEnded:
+		g.onPauseEnded(ctx, m.lane)
 	case sweepDue:
 		g.onSweep(ctx)
 	case messages.Headed:

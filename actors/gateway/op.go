@@ -29,6 +29,7 @@ type op struct {
 	state    state
 	since    time.Time // when it entered the state
 	lanes    []string  // the paths (and upload) within which it is ordered
+	bulkLane string    // one of the lanes, if it is a bulk command
 
 	file     *messages.FileAttributes
 	body     []byte
@@ -138,7 +139,7 @@ func (g *Gateway) atHead(o *op) bool {
 			return false
 		}
 	}
-	return !o.awaitsPart()
+	return !o.awaitsPart() && !g.paused[o.bulkLane]
 }
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
@@ -217,6 +218,8 @@ func (g *Gateway) onSweep(ctx *runtime.Context) {
 		switch g.extend(ctx, o); {
 		case now.After(o.deadline), g.isAbandoned(o):
 			g.fail(ctx, o, g.late(o))
+		case g.missedTurn(o):
+			g.fail(ctx, o, tooManyBulkCommands())
 		case g.idle(o) < timeoutOf(ctx, o.state):
 		case o.state == committing:
 			again = append(again, o)

@@ -11,6 +11,7 @@ import (
 	"tiercel/cluster/license"
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/release"
 	"tiercel/cluster/tier"
 	"tiercel/messages"
@@ -128,6 +129,10 @@ func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
 	o := &op{reply: replyMutation, build: func(*op) *messages.Command { return cmd }}
 	for _, path := range slices.Compact(paths) {
 		o.lanes = append(o.lanes, lane(tenant, path))
+	}
+	if _, bulk := pace.Classify(cmd); bulk {
+		o.bulkLane = bulkLane(tenant)
+		o.lanes = append(o.lanes, o.bulkLane)
 	}
 	return o
 }

@@ -151,10 +151,11 @@ func (c *Catalog) derive(key, before, after string) {
 		c.state.Account(key, before, after)
 	}
 	if strings.HasPrefix(key, table.PrefixFile) {
-		if c.state.Schedule(key); after == "" {
+		c.state.ScheduleFile(key, after)
+		if after == "" {
 			c.state.ScheduleWaiting(key)
 		} else if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); model.StagingOf(path) != "" {
-			c.state.RenewStaging(tenant, path, c.state.FileAt(key).GetAgesFromMs())
+			c.state.RenewStaging(tenant, path, c.state.DecodeFile(key, after).GetAgesFromMs())
 		}
 	}
 	if strings.HasPrefix(key, table.Stagings.Prefix) || strings.HasPrefix(key, table.PrefixMultipart) ||

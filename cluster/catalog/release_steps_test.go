@@ -181,7 +181,7 @@ func TestPublish_ReadsSharedManifestsWithinTheBudget(t *testing.T) {
 func TestPublish_TakesMoreFilesThanARename(t *testing.T) {
 	r := largeRig(t)
 	r.load(model.MaxAtomicFiles+1, func(i int) *messages.Command { return r.put(fmt.Sprint("/s/", i), 1) })
-	assert.Equal(t, model.ReasonTooManyFiles, r.inBudget(moveDirectory("/s/", "/x/", false)).Details["reason"])
+	assert.Equal(t, "rename_too_large", r.inBudget(moveDirectory("/s/", "/x/", false)).Details["reason"])
 	assert.EqualValues(t, model.MaxAtomicFiles+1, r.inSteps(publishFrom("/s/", llm, "a")).Release.GetFiles())
 }
 
@@ -189,7 +189,7 @@ func TestChangesInOneEntry_AreLimitedByTheBytesOfTheirRows(t *testing.T) {
 	r, _ := releaseRigs(t, false)
 	r.fill("/s/", 0, manyFiles, 1)
 	r.fill("/t/", 0, 2*manyFiles, 1)
-	r.refusesFor(model.ReasonTooManyFiles, moveDirectory("/t/", "/x/", false))
+	r.refusesFor("rename_too_large", moveDirectory("/t/", "/x/", false))
 	r.refusesFor(model.ReasonTooManyFiles, publishFrom("/t/", llm, "a"))
 	r.load(1, func(int) *messages.Command { return publishFrom("/s/", llm, "a") })
 	assert.Equal(t, "a", r.latest())

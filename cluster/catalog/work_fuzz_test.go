@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/catalog"
+	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
@@ -214,6 +215,71 @@ var costlyRequests = []func(m meter, dir string){
 			}
 		}
 	},
+	func(m meter, dir string) {
+		m.apply(moveDirectory(dir, "/m/moved/", true))
+		m.apply(moveDirectory("/m/moved/", dir, false))
+	},
+	func(m meter, dir string) { m.apply(moveDirectory(dir, costlyDirs[0], true)) },
+}
+
+// costlyUpload is the upload of fillUpload.
+var costlyUpload = partOf(strings.Repeat("u", core.MaxNameBytes), "")
+
+// fillUpload stores the most parts, each with the most extents that its row can have.
+func (m meter) fillUpload() {
+	m.must(beginUpload(costlyUpload, "/m/upload"))
+	for n := range uint64(model.MaxComposeParts) {
+		put := &messages.PutFile{File: file("/label", core.MaxInlineExtents)}
+		put.File.Tier, put.File.Part = 3, partOf(costlyUpload.Name, fmt.Sprintf("%05d", n))
+		for i := range uint64(core.MaxInlineExtents) {
+			put.Extents = append(put.Extents, &messages.Extent{
+				Volume: 1, Generation: 1, Offset: 1<<20 + (n*core.MaxInlineExtents+i)*64, RecordBytes: 64, BodyBytes: 1,
+			})
+		}
+		m.must(putFile(put))
+	}
+}
+
+// composeParts lists the parts of costlyUpload, and joins the first ones into a file, or into a part if that is not
+// nil.
+func (m meter) composeParts(path string, part *messages.MultipartRef, most int) {
+	target := file(path, 0)
+	target.Tier, target.Part = 3, part
+	var parts []*messages.ComposePart
+	list := &messages.List{Tenant: "default", Of: messages.List_PARTS, Upload: costlyUpload}
+	for more := true; more; more = list.After != "" {
+		page := m.c.Page(list)
+		m.check(list)
+		for _, p := range page.Files[:min(len(page.Files), most-len(parts))] {
+			parts = append(parts, &messages.ComposePart{Name: p.Path, Version: p.Row.Version})
+			target.SizeBytes += p.Row.SizeBytes
+		}
+		list.After = page.Next
+	}
+	if len(parts) == 0 {
+		return // an earlier request has ended the upload
+	}
+	for more := true; more; {
+		more = m.must(changeUpload(&messages.ChangeMultipart{
+			Action: messages.ChangeMultipart_ASSEMBLE, Upload: costlyUpload, File: target, Parts: parts,
+		})).Id != 0
+	}
+	cmd := compose(target, parts...)
+	cmd.GetComposeFile().Upload = costlyUpload
+	m.must(cmd)
+	m.expire()
+}
+
+// uploadRequests act on costlyUpload.
+var uploadRequests = []func(m meter, dir string){
+	func(m meter, dir string) { m.composeParts(costlyPath(dir, 0), nil, model.MaxComposeParts) },
+	func(m meter, _ string) {
+		m.composeParts("/label", partOf(costlyUpload.Name, "0"), model.MaxRemovedParts)
+	},
+	func(m meter, _ string) {
+		m.apply(changeUpload(&messages.ChangeMultipart{Action: messages.ChangeMultipart_ABORT, Upload: costlyUpload}))
+		m.expire()
+	},
 }
 
 // FuzzWork searches for a sequence of requests of which one is expensive, by the catalog's own counter.
@@ -225,15 +291,20 @@ func FuzzWork(f *testing.F) {
 			f.Add(dir, []byte{versioned, linked, request})
 		}
 	}
+	all := slices.Concat(costlyRequests, uploadRequests)
+	for request := len(costlyRequests); request < len(all); request++ {
+		f.Add(byte(1), []byte{versioned, linked, byte(request)})
+	}
 	ix := &undoIndex{Index: kv.NewIndex()}
 	full := meter{f, catalog.New(ix)}
 	full.fill()
+	full.fillUpload()
 	ix.log = nil
 	f.Fuzz(func(t *testing.T, dir byte, requests []byte) {
 		defer ix.undo()
 		m := meter{t, catalog.Reopen(ix, upgrade.Newest, full.c.Summary())}
 		for _, request := range requests[:min(len(requests), 8)] {
-			costlyRequests[int(request)%len(costlyRequests)](m, costlyDirs[int(dir)%len(costlyDirs)])
+			all[int(request)%len(all)](m, costlyDirs[int(dir)%len(costlyDirs)])
 		}
 	})
 }

@@ -18,8 +18,8 @@ import (
 // LinkTurns bounds the calls of other clusters that hold content: usually 4 MiB each.
 const linkTurns = 24
 
-// The sizes of Env.ReleaseTurns. They allow a tenant one change and three listings at a time.
-const releaseChanges, releaseListings = 2, 4
+// releaseListings is the size of Env.ReleaseTurns. It allows a tenant three listings at a time.
+const releaseListings = 4
 
 // Env is what the requests of one server share. A streamed response may keep it after its call has ended.
 type Env struct {
@@ -44,7 +44,7 @@ type Env struct {
 	anonymous *Memory      // for the bodies of requests without verified credentials
 	LinkTurns *credit.Pool // one for each call of another cluster that holds content
 
-	ReleaseTurns releases.Turns
+	ReleaseTurns releases.Pool
 }
 
 // NewEnv applies the defaults of cfg and registers the metrics of requests.
@@ -58,7 +58,7 @@ func NewEnv(base context.Context, cfg backend.Config, gw backend.Gateway) *Env {
 	s.Meters = meters.New(s.Config.Registry)
 	rejected := func(resource string) func() { return s.Meters.Rejected.WithLabelValues(resource).Inc }
 	s.Gate, s.LinkTurns = admission.NewGate(s.Config.MaxRequests, rejected("preempted")), credit.NewPool(linkTurns)
-	s.ReleaseTurns = releases.Turns{Changes: credit.NewPool(releaseChanges), Listings: credit.NewPool(releaseListings)}
+	s.ReleaseTurns = credit.NewPool(releaseListings)
 	s.Batches = NewMemory("the memory for batches", s.Config.BatchMemory, rejected("batch_memory"))
 	s.Spooled = NewMemory("the disk space for answers to batches", s.Config.SpoolBytes, rejected("batch_disk"))
 	s.anonymous = NewMemory("the memory for anonymous requests", s.Config.BatchMemory/8, rejected("anonymous_memory"))

@@ -23,7 +23,8 @@ type Store interface {
 type Service struct {
 	Store  Store
 	Tenant string
-	Turns  Turns
+	// Turns limits a node's reads that hold more than a page of files in memory. nil: no limit.
+	Turns Pool
 	// StepTimeout limits each command of a change, so the context of a large one needs no deadline. 0: no limit.
 	StepTimeout time.Duration
 }
@@ -58,15 +59,6 @@ func (s Service) step(ctx context.Context, m *messages.ChangeRelease) (*messages
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.StepTimeout)
 		defer cancel()
-	}
-	switch m.Action {
-	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE: // one row
-	default:
-		done, err := s.takeTurn(ctx, s.Turns.Changes)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
 	}
 	return s.Store.ChangeRelease(ctx, m)
 }
@@ -181,14 +173,9 @@ func (s Service) Discard(ctx context.Context, staging string) error {
 // MoveDirectory renames a directory in one log entry, and returns the number of its files. With overwrite, `to` may
 // have files, and those of the same names are replaced.
 //
-// Errors: not_found (empty_directory), conflict (directory_exists, has_releases), too_large (too_many_files),
+// Errors: not_found (empty_directory), conflict (directory_exists, has_releases), too_large (rename_too_large),
 // quota_exceeded.
 func (s Service) MoveDirectory(ctx context.Context, from, to string, overwrite bool) (int, error) {
-	done, err := s.takeTurn(ctx, s.Turns.Changes)
-	if err != nil {
-		return 0, err
-	}
-	defer done()
 	res, err := s.Store.MoveDirectory(ctx, &messages.MoveDirectory{
 		Tenant: s.Tenant, From: model.AsDirectory(from), To: model.AsDirectory(to), Overwrite: overwrite,
 	})

@@ -39,25 +39,12 @@ func (h heldTurns) Wait(_ context.Context, owner string, _ int64) error {
 func (h heldTurns) Release(owner string, _ int64) { delete(h, owner) }
 
 func TestTurns_ABusyTenantDelaysOnlyItsOwnLargeRequests(t *testing.T) {
-	turns := Turns{Changes: heldTurns{"busy": true}, Listings: heldTurns{"busy": true}}
-	ctx := t.Context()
-	failure := func(_ any, err error) error { return err }
-	for _, tenant := range []string{"busy", "other"} {
-		s := Service{Store: largeStore{}, Tenant: tenant, Turns: turns}
-		for name, err := range map[string]error{
-			"publish":  failure(s.Publish(ctx, Publication{})),
-			"activate": failure(s.Activate(ctx, "/m", "a", nil)),
-			"delete":   s.Delete(ctx, "/m", "a"),
-			"discard":  s.Discard(ctx, "/s"),
-			"rename":   failure(s.MoveDirectory(ctx, "/m", "/n", false)),
-			"diff":     failure(s.Diff(ctx, "/m", "a", "b")),
-		} {
-			if tenant == "busy" {
-				assert.Equal(t, model.CodeOverloaded, model.CodeOf(err), name)
-			} else {
-				assert.NoError(t, err, name)
-			}
-		}
-		assert.NoError(t, failure(s.Lease(ctx, "/m", "a", "", 0)))
+	s := Service{Store: largeStore{}, Tenant: "busy", Turns: heldTurns{"busy": true}}
+	_, err := s.Diff(t.Context(), "/m", "a", "b")
+	assert.Equal(t, model.CodeOverloaded, model.CodeOf(err))
+	s.Tenant = "other"
+	for range 2 {
+		_, err = s.Diff(t.Context(), "/m", "a", "b")
+		assert.NoError(t, err)
 	}
 }

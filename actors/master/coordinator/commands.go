@@ -9,6 +9,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/catalog"
 	"tiercel/cluster/model"
+	"tiercel/cluster/pace"
 	"tiercel/messages"
 )
 
@@ -22,6 +23,8 @@ type proposal struct {
 	write  write
 	held   bool // its outcome waits for the standby
 	waits  waits
+	tenant string
+	bulk   bool
 	worker string                                          // that it registers
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
@@ -55,9 +58,11 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 			continue
 		}
 		c.next++
+		tenant, bulk := pace.Classify(cmd)
 		c.proposals[c.next] = &proposal{
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
+			tenant: tenant, bulk: bulk,
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)
@@ -179,6 +184,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		}
 		replies[i].Outcomes = append(replies[i].Outcomes, &messages.CommitOutcome{
 			Proposal: p.id, Result: o.Result, Index: o.Index, Dropped: o.Dropped,
+			PauseUs: c.bulk.Applied(now, p.tenant, p.bulk, o.WorkRows).Microseconds(),
 		})
 		if len(replies[i].Outcomes) == maxReplyItems.Get(ctx) {
 			ctx.Send(p.to, replies[i])

@@ -10,6 +10,7 @@ import (
 	"tiercel/actors/runtime"
 	"tiercel/cluster/model"
 	"tiercel/cluster/network"
+	"tiercel/cluster/pace"
 	"tiercel/cluster/placement"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/roster"
@@ -43,6 +44,7 @@ type Coordinator struct {
 	next      uint64
 	repeats   repeats
 	busy      busy
+	bulk      pace.Bulk
 	since     time.Time // when it began
 
 	*workers.View // shared with volumes

@@ -15,6 +15,7 @@ func (c *Coordinator) onHousekeeping(ctx *runtime.Context) {
 			c.forget(number)
 		}
 	}
+	c.bulk.Prune(ctx.Now())
 	c.maintainQuotas(ctx)
 	c.measureMetadata(ctx.Now())
 	c.raiseVersion(ctx)

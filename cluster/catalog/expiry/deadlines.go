@@ -91,6 +91,13 @@ func (c *State) Schedule(key string) {
 	}
 }
 
+// ScheduleFile is Schedule for a file row whose value is known. That is "" if the row was removed.
+func (c *State) ScheduleFile(key, value string) {
+	if tenant, path := namespace.SplitFileKey(key[len(table.PrefixFile):]); c.scheduled(tenant, path) {
+		c.setDeadlines(key, c.Plan(tenant, path, c.DecodeFile(key, value)))
+	}
+}
+
 func (c *State) setDeadlines(key string, p lifecycle.Plan) {
 	have, _ := c.Value(table.PrefixSchedule + key)
 	want := Deadlines(p)

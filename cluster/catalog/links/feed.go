@@ -37,12 +37,22 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 			return c.ApplyLocal(e)
 		}
 	}
+	move := e.Cmd.GetMoveDirectory()
+	if move != nil {
+		e.Linked = c.overlapsLink(move.Tenant, move.From) || c.overlapsLink(move.Tenant, move.To)
+		if !e.Linked {
+			return c.ApplyLocal(e)
+		}
+	}
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.Cmd, file)
+	listing := c.Work() // a rename lists its directory again
 	unit := c.beforeReleaseChange(e.Cmd.GetChangeRelease())
 	for _, path := range paths {
 		switch l := c.LinkOver(tenant, path); {
 		case l == nil:
+		case move != nil && !c.Affords(listing):
+			return releases.TooLargeToRename(move)
 		case link.Writable(l.Row) && unit.carries(path):
 			unit.replaced = append(unit.replaced, c.linkEntry(l, path).Stamp)
 		case link.Writable(l.Row):

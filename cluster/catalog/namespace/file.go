@@ -145,6 +145,8 @@ func (c *State) MoveFile(e core.Entry, move *messages.MoveFile) *messages.Comman
 
 // Relocate carries out a checked move of row onto old, which may be nil.
 func (c *State) Relocate(e core.Entry, move *messages.MoveFile, row, old *messages.FileRow) *messages.CommandResult {
+	c.moving = row.Extents
+	defer func() { c.moving = nil }()
 	if c.RuleFor(move.Tenant, move.From) != nil || c.RuleFor(move.Tenant, move.To) != nil {
 		return c.moveVersioned(e, move, row, old)
 	}
@@ -296,8 +298,13 @@ func (c *State) Stat(tenant, path string) (*messages.FileRow, bool) {
 
 // FileAt returns the file row of a key, or nil.
 func (c *State) FileAt(key string) *messages.FileRow {
-	value, ok := c.Value(key)
-	if !ok {
+	value, _ := c.Value(key)
+	return c.DecodeFile(key, value)
+}
+
+// DecodeFile returns the file row with an encoding, or nil if that is empty.
+func (c *State) DecodeFile(key, value string) *messages.FileRow {
+	if value == "" {
 		return nil
 	}
 	row := &messages.FileRow{}

@@ -70,16 +70,21 @@ func (c *State) Account(key, before, after string) {
 		}
 	}
 	for _, r := range was {
-		if !slices.Contains(is, r) && c.Remove(r.Key(key)) && !c.Has(r.Key("")) {
+		if !slices.Contains(is, r) && c.Remove(r.Key(key)) && !c.staysLive(r) && !c.Has(r.Key("")) {
 			c.AddLive(r, -1)
 		}
 	}
 }
 
+// staysLive reports whether a record only changes its owner, so that its other references need not be searched.
+func (c *State) staysLive(r storage.Record) bool {
+	return slices.ContainsFunc(c.moving, func(e *messages.Extent) bool { return storage.RecordAt(e) == r })
+}
+
 // addReference stores a reference row, and counts the record if that is its first.
 func (c *State) addReference(r storage.Record, owner string) {
 	v := c.VolumeByID[r.Volume]
-	if v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key("")) {
+	if !c.staysLive(r) && (v == nil || r.Offset >= v.Row.CommittedEnd || !c.Has(r.Key(""))) {
 		c.AddLive(r, 1)
 	}
 	c.Set(r.Key(owner), "")

@@ -38,8 +38,9 @@ type State struct {
 	Planner    Planner
 
 	lastKey *keyRow
-	records []storage.Record  // for Account
-	file    *messages.FileRow // for NewRow
+	records []storage.Record   // for Account
+	moving  []*messages.Extent // of the file that Relocate moves; their records stay live
+	file    *messages.FileRow  // for NewRow
 }
 
 // New returns the state of an index, before any row is loaded.

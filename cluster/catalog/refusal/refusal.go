@@ -113,6 +113,10 @@ var refusals = map[Reason]refusal{
 			"keep_releases"},
 	model.ReasonExpectFiles: {model.CodePreconditionFailed,
 		"there are {files} files instead of the expected {expected}; publish when all writers have finished"},
+	"rename_too_large": {model.CodeTooLarge,
+		"{directory} is too large for an atomic rename. The limit is {limit} files, or fewer with long paths, large " +
+			"metadata, versioning, lifecycle rules, a link, or files to replace. Nothing was changed; " +
+			"'tiercel mv -r' moves the files one by one"},
 	model.ReasonIfCurrent: {model.CodePreconditionFailed,
 		"the current release is '{current}' (empty: there is none), which if_current excludes"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,

@@ -1,47 +1,52 @@
 package releases
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
-// MoveDirectory moves all files below a directory as MoveFile would, or none.
+// MoveDirectory moves all files below a directory as MoveFile would, or none. It forecasts its work before it changes
+// anything.
 func (c *State) MoveDirectory(e core.Entry, m *messages.MoveDirectory) *messages.CommandResult {
 	if release.CheckMove(m) != nil {
 		return refusal.BadField("directory")
 	}
 	source, refused := c.AtomicContent(m.Tenant, m.From, model.MaxAtomicFiles)
 	if refused != nil {
-		return refused
+		return TooLargeToRename(m)
 	}
 	files := slices.Concat(source.Files, source.Markers)
 	if refused := c.checkMoveDirectory(m, files); refused != nil {
 		return refused
 	}
 	moves, targets := make([]*messages.MoveFile, len(files)), make([]*messages.FileRow, len(files))
-	more, limit := quota.Usage{}, c.Work().Bytes+model.MaxAtomicFiles*atomicRowBytes
+	from, to := c.ForecastFor(m.Tenant, m.From, e.Linked), c.ForecastFor(m.Tenant, m.To, e.Linked)
+	more, work, merges := quota.Usage{}, table.Work{}, c.Has(namespace.FileKey(m.Tenant, m.To))
 	for i, f := range files {
 		moves[i] = &messages.MoveFile{Tenant: m.Tenant, From: m.From + f.Path, To: m.To + f.Path}
 		if len(moves[i].To) > model.MaxStoredPathBytes {
 			return refusal.New("long_path", "path", moves[i].From)
 		}
-		if refused := c.CheckStagingOpen(m.Tenant, moves[i].To); refused != nil {
-			return refused
-		}
 		if model.StagingOf(moves[i].To) != model.StagingOf(m.To) { // it could even be within the source
-			return refusal.New("bad_path")
+			return cmp.Or(c.CheckStagingOpen(m.Tenant, moves[i].To), refusal.New("bad_path"))
 		}
-		targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
+		if merges {
+			targets[i] = c.FileAt(namespace.FileKey(m.Tenant, moves[i].To))
+		}
 		more = more.Plus(c.ChargeForMove(moves[i], f.Row, targets[i]))
-		if c.Work().Bytes > limit {
-			return tooLarge(m.To, model.MaxAtomicFiles)
+		work = work.Plus(from.Move(f.Path, f.Row, nil)).Plus(to.Move(f.Path, targets[i], f.Row))
+		if !c.Affords(work) {
+			return TooLargeToRename(m)
 		}
 	}
 	if refused := c.CheckQuota(m.Tenant, more); refused != nil {
@@ -64,10 +69,20 @@ func (c *State) checkMoveDirectory(m *messages.MoveDirectory, files []*messages.
 	if len(files) == 0 {
 		return refusal.New(model.ReasonEmptyDirectory, "directory", m.From)
 	}
-	if !m.Overwrite {
-		if target, full := c.AtomicContent(m.Tenant, m.To, model.MaxAtomicFiles); full != nil || len(target.Files) > 0 {
+	for from, more := "", !m.Overwrite; more; more = from != "" {
+		var page []*messages.ListedFile
+		page, from = c.Page(m.Tenant, m.To, from)
+		if slices.ContainsFunc(page, func(f *messages.ListedFile) bool { return !release.IsMarker(m.To + f.Path) }) {
 			return refusal.New("directory_exists", "directory", m.To)
 		}
+		if !c.Affords(table.Work{}) {
+			return TooLargeToRename(m)
+		}
 	}
-	return nil
+	return c.CheckStagingOpen(m.Tenant, m.To)
+}
+
+// TooLargeToRename rejects a rename that has too many files, or would take too much work.
+func TooLargeToRename(m *messages.MoveDirectory) *messages.CommandResult {
+	return refusal.New("rename_too_large", "directory", m.From, "limit", strconv.Itoa(model.MaxAtomicFiles))
 }

@@ -15,10 +15,11 @@ type State struct {
 	// OnChange updates what upper layers derive from a row. A value is "" if there is no row.
 	OnChange func(key, before, after string)
 
-	Dirty   []CachedRow // changed in this batch
-	Buf     []byte      // for encoding
-	Scratch []byte      // for decoding
-	work    Work
+	Dirty    []CachedRow // changed in this batch
+	Buf      []byte      // for encoding
+	Scratch  []byte      // for decoding
+	work     Work
+	forecast Work
 }
 
 // New returns the state of an index, before any row is loaded.

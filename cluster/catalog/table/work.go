@@ -15,12 +15,36 @@ const (
 	BudgetBytes = 4 << 20
 )
 
+// The limit of a change that cannot be divided. It leaves a quarter of the fourth budget for the rest of the entry.
+const (
+	atomicRows  = BudgetRows * 15 / 4
+	atomicBytes = BudgetBytes * 15 / 4
+)
+
+// Plus returns the sum.
+func (w Work) Plus(o Work) Work { return Work{w.Rows + o.Rows, w.Bytes + o.Bytes} }
+
+// Times returns a multiple.
+func (w Work) Times(n int) Work { return Work{w.Rows * n, w.Bytes * n} }
+
+// InRows returns the work as one number, for which a budget of bytes equals a budget of rows.
+func (w Work) InRows() uint64 { return uint64(max(w.Rows, w.Bytes/(BudgetBytes/BudgetRows))) }
+
+// Affords reports whether an atomic change stays within its limit if it does that much more work.
+func (c *State) Affords(more Work) bool {
+	c.forecast = c.work.Plus(more)
+	return c.forecast.Rows <= atomicRows && c.forecast.Bytes <= atomicBytes
+}
+
+// ExpectedWork returns the total that the last call of Affords has checked.
+func (c *State) ExpectedWork() Work { return c.forecast }
+
 // Exhausted reports whether the current command or query has used its budget. A loop that can be continued later
 // completes at least one step, and then stops.
 func (c *State) Exhausted() bool { return c.work.Rows >= BudgetRows || c.work.Bytes >= BudgetBytes }
 
 // BeginWork starts the budget of a command or query.
-func (c *State) BeginWork() { c.work = Work{} }
+func (c *State) BeginWork() { c.work, c.forecast = Work{}, Work{} }
 
 // Work returns the work since BeginWork.
 func (c *State) Work() Work { return c.work }

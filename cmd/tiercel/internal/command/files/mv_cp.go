@@ -17,7 +17,8 @@ func relocateCommand(isCopy bool) *cli.Command {
 	atomic := `
 
 Without -r, a FROM that ends in / is a directory that is renamed to TO atomically. It may have up
-to 10,000 files and no releases, and TO must be empty unless --overwrite is given.`
+to 10,000 files (fewer with versioning, lifecycle rules or a link) and no releases. TO must be
+empty unless --overwrite is given.`
 	example := "\n  tiercel mv /runs/17.tmp/ /runs/17/"
 	if isCopy {
 		subcommand, does, third, past, tier, atomic, example = "cp", "Copy", "Copies", "copied", "", "", ""

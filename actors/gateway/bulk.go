@@ -1,0 +1,43 @@
+package gateway
+
+import (
+	"time"
+
+	"tiercel/actors/runtime"
+	"tiercel/cluster/model"
+)
+
+// The bulk commands of a tenant (pace.Classify) share a lane, which pauses after each for as long as the master says.
+// They wait here, before they have a sequence. At the master they would hold back the low water of the session.
+
+// maxBulkWait is much shorter than the timeout of a request. Otherwise commands would be sent just before they time
+// out, and their outcomes would be unknown.
+const maxBulkWait = 10 * time.Second
+
+type pauseEnded struct{ lane string }
+
+func bulkLane(tenant string) string { return lane(tenant, "\x00bulk") }
+
+func (g *Gateway) pauseLane(ctx *runtime.Context, lane string, pause time.Duration) {
+	if lane != "" && pause > 0 {
+		g.paused[lane] = true
+		ctx.After(pause, pauseEnded{lane})
+	}
+}
+
+func (g *Gateway) onPauseEnded(ctx *runtime.Context, lane string) {
+	delete(g.paused, lane)
+	if waiting := g.lanes[lane]; len(waiting) > 0 && waiting[0].state == inLane {
+		g.enterLane(ctx, waiting[0])
+	}
+}
+
+// missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant.
+func (g *Gateway) missedTurn(o *op) bool {
+	return o.bulkLane != "" && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait
+}
+
+func tooManyBulkCommands() error {
+	return model.Errorf(model.CodeOverloaded, "queue",
+		"this tenant has too many requests that change many files or parts at once; try again")
+}

@@ -1,0 +1,61 @@
+package simtest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+func TestStory_RepeatedRenamesArePacedAndOtherWritesDoNotWait(t *testing.T) {
+	const files, connections, seconds = 400, 90, 12
+	w := &releaseSeed{spaceSeed: &spaceSeed{spaceWorld: newSpaceWorld(t, spaceParams{
+		seed: 1, nodes: 3, disk: largeDisk, dirs: []*directory{{prefix: "/models/"}}, backupKeep: time.Minute,
+	})}}
+	w.model.files = nil
+	w.run(5 * time.Second)
+	put := func(path string) {
+		w.insist(func(c releaseClient) error {
+			_, err := c.n.putBytes(model.PutRequest{Path: path}, nil)
+			return err
+		})
+	}
+	for i := range files {
+		put(fmt.Sprint("/models/0/", i))
+	}
+	w.insist(func(c releaseClient) error {
+		_, err := c.n.edge.ChangeRelease(c.n.ctx,
+			&messages.ChangeRelease{Tenant: "other", Action: messages.ChangeRelease_STAGE, Directory: "/models/m/"})
+		return err
+	})
+	renames, began := 0, w.now()
+	for i := range connections {
+		w.repeat(time.Second, func(then func(error)) {
+			w.call(w.as(func(c releaseClient) error {
+				from, to := fmt.Sprint("/models/", i%2), fmt.Sprint("/models/", 1-i%2)
+				_, err := c.service.MoveDirectory(c.n.ctx, from, to, false)
+				if err == nil {
+					renames++
+				} else {
+					assert.Contains(t, []model.Code{model.CodeNotFound, model.CodeOverloaded}, model.CodeOf(err))
+				}
+				return nil
+			}), then)
+		})
+	}
+	for w.now()-began < seconds*time.Second {
+		sent := w.now()
+		put("/models/small")
+		require.Less(t, w.now()-sent, time.Second)
+		w.run(time.Second)
+	}
+	// A rename has at least 2,000 rows, which cost 155 ms.
+	assert.InDelta(t, 5, float64(renames)/(w.now()-began).Seconds(), 2, "renames a second")
+	w.stopped = true
+	w.until("all requests have ended", func() bool { return len(w.calls) == 0 })
+}

@@ -1,0 +1,96 @@
+package pace
+
+import (
+	"maps"
+	"time"
+
+	"tiercel/cluster/model"
+	"tiercel/messages"
+)
+
+// Work is in rows of the catalog's counter. A slow processor applies a row in about 10 µs.
+const (
+	// freeRows is the work up to which a bulk command causes no pause.
+	freeRows = 100
+	// shortRows of each command cost shortRowPause. So a series of short steps gets about half of the log's time.
+	shortRows, shortRowPause = 500, 10 * time.Microsecond
+	// longRowPause is the cost of each further row. So long entries get at most a tenth.
+	longRowPause = 100 * time.Microsecond
+	// maxBulkPause limits the debt of a tenant that has used many nodes at once.
+	maxBulkPause = time.Minute
+	// activeFor is how long a tenant's write causes pauses for other tenants.
+	activeFor = time.Minute
+	// fewParts is the number of parts up to which composing a file is not a bulk command.
+	fewParts = 100
+)
+
+// Classify returns the tenant whose files a command changes, or "". It also reports whether that is a bulk command: one
+// whose work grows with the size of a directory or an upload, and which can be repeated without new writes.
+func Classify(cmd *messages.Command) (tenant string, bulk bool) {
+	switch k := cmd.GetKind().(type) {
+	case *messages.Command_PutFile:
+		return k.PutFile.GetFile().GetTenant(), false
+	case *messages.Command_CommitUpload:
+		return k.CommitUpload.GetFile().GetTenant(), false
+	case *messages.Command_DeleteFile:
+		return k.DeleteFile.GetTenant(), false
+	case *messages.Command_MoveFile:
+		return k.MoveFile.GetTenant(), false
+	case *messages.Command_MoveDirectory:
+		return k.MoveDirectory.GetTenant(), true
+	case *messages.Command_ComposeFile:
+		return k.ComposeFile.GetFile().GetTenant(), len(k.ComposeFile.GetParts()) > fewParts
+	case *messages.Command_ChangeMultipart:
+		return k.ChangeMultipart.GetTenant(), k.ChangeMultipart.GetAction() == messages.ChangeMultipart_ASSEMBLE
+	case *messages.Command_ChangeVersion:
+		return k.ChangeVersion.GetTenant(), k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK
+	case *messages.Command_ChangeRelease:
+		switch k.ChangeRelease.GetAction() {
+		case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_STAGE:
+			return k.ChangeRelease.GetTenant(), false
+		}
+		return k.ChangeRelease.GetTenant(), true
+	}
+	return "", false
+}
+
+// Bulk limits the share of the log's time that a tenant's bulk commands take while other tenants write. The zero value
+// is ready for use.
+type Bulk struct {
+	paidAt map[string]time.Time // by tenant: when its pauses end
+	// last is the newest write, and other the newest of a different tenant.
+	last, other activity
+}
+
+type activity struct {
+	tenant string
+	until  time.Time
+}
+
+// Applied records a command, and returns how long its sender must wait before the tenant's next bulk command. The
+// pauses of a tenant add up, so its share does not grow with the number of senders.
+func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) time.Duration {
+	if tenant == "" || tenant == model.SystemTenant {
+		return 0
+	}
+	if tenant != b.last.tenant {
+		b.other = b.last
+	}
+	b.last = activity{tenant, now.Add(activeFor)}
+	if !bulk || rows <= freeRows || !now.Before(b.other.until) {
+		return 0
+	}
+	short := min(rows, shortRows)
+	pause := time.Duration(short)*shortRowPause + time.Duration(rows-short)*longRowPause
+	pause = min(pause+max(b.paidAt[tenant].Sub(now), 0), maxBulkPause)
+	if b.paidAt == nil {
+		b.paidAt = map[string]time.Time{}
+	}
+	b.paidAt[tenant] = now.Add(pause)
+	return pause
+}
+
+// Prune forgets the tenants whose pauses have ended.
+func (b *Bulk) Prune(now time.Time) {
+	maps.DeleteFunc(b.paidAt, func(_ string, at time.Time) bool { return at.Before(now) })
+}
