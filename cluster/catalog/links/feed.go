@@ -64,6 +64,9 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 		}
 	}
 	res := c.ApplyLocal(e)
+	if move != nil && res.GetCode() != "" {
+		return res
+	}
 	if unit != nil && res.GetCode() == "" {
 		c.noteReleaseChange(e, unit, res)
 	}
