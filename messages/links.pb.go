@@ -92,6 +92,7 @@ const (
 	LinkVerdict_LINK_NO_LOCK    LinkVerdict = 4 // the file is locked, and the receiver's directory has no object lock
 	LinkVerdict_LINK_INCOMPLETE LinkVerdict = 5 // it needs files of the release first
 	LinkVerdict_LINK_CURRENT    LinkVerdict = 6 // it deletes its current release only when the next one has arrived
+	LinkVerdict_LINK_BUSY       LinkVerdict = 7 // repeat the change. Also the only verdict on an unfinished enqueue or ack
 )
 
 // Enum value maps for LinkVerdict.
@@ -104,6 +105,7 @@ var (
 		4: "LINK_NO_LOCK",
 		5: "LINK_INCOMPLETE",
 		6: "LINK_CURRENT",
+		7: "LINK_BUSY",
 	}
 	LinkVerdict_value = map[string]int32{
 		"LINK_DONE":       0,
@@ -113,6 +115,7 @@ var (
 		"LINK_NO_LOCK":    4,
 		"LINK_INCOMPLETE": 5,
 		"LINK_CURRENT":    6,
+		"LINK_BUSY":       7,
 	}
 )
 
@@ -213,7 +216,6 @@ func (LinkQuery_Of) EnumDescriptor() ([]byte, []int) {
 // queue row:     e/<id 16 hex>q<queue><since, first_change and change, 16 hex each> -> path
 // floor row:     e/<id 16 hex>r<directory> -> LinkStamp of the newest activation of a release there
 // missing row:   e/<id 16 hex>w<path> -> LinkEntry that was offered, and has not arrived
-// counter row:   e/<id 16 hex>n -> the number of files of missing releases
 // incomplete row: e/<id 16 hex>x<stored directory of the files of a missing release> -> path of its record
 type LinkRow struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
@@ -777,6 +779,7 @@ type LinkPending struct {
 	MovedFrom     string                 `protobuf:"bytes,5,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`        // a path at which the other cluster may have the content
 	Reason        string                 `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`                               // why it is held
 	FirstChange   uint64                 `protobuf:"varint,7,opt,name=first_change,json=firstChange,proto3" json:"first_change,omitempty"` // no change before this one is unsent
+	Cursor        string                 `protobuf:"bytes,8,opt,name=cursor,proto3" json:"cursor,omitempty"`                               // of a release that was sent: the file at which its ack continues
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -858,6 +861,13 @@ func (x *LinkPending) GetFirstChange() uint64 {
 		return x.FirstChange
 	}
 	return 0
+}
+
+func (x *LinkPending) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
 }
 
 // LinkEntry is the state of one path.
@@ -2477,7 +2487,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"token_name\x18\x02 \x01(\tR\ttokenName\"9\n" +
 	"\vLinkBacklog\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xe6\x01\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\"\xfe\x01\n" +
 	"\vLinkPending\x12+\n" +
 	"\x05queue\x18\x01 \x01(\x0e2\x15.tiercel.v1.LinkQueueR\x05queue\x12\"\n" +
 	"\rsince_unix_ms\x18\x02 \x01(\x03R\vsinceUnixMs\x12\x16\n" +
@@ -2486,7 +2496,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\n" +
 	"moved_from\x18\x05 \x01(\tR\tmovedFrom\x12\x16\n" +
 	"\x06reason\x18\x06 \x01(\tR\x06reason\x12!\n" +
-	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\"\xbb\x02\n" +
+	"\ffirst_change\x18\a \x01(\x04R\vfirstChange\x12\x16\n" +
+	"\x06cursor\x18\b \x01(\tR\x06cursor\"\xbb\x02\n" +
 	"\tLinkEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x03row\x18\x02 \x01(\v2\x13.tiercel.v1.FileRowR\x03row\x12+\n" +
@@ -2646,7 +2657,7 @@ const file_messages_links_proto_rawDesc = "" +
 	"\tLINK_HUGE\x10\x02\x12\r\n" +
 	"\tLINK_COPY\x10\x03\x12\r\n" +
 	"\tLINK_HELD\x10\x04\x12\x10\n" +
-	"\fLINK_DELETED\x10\x05*\x87\x01\n" +
+	"\fLINK_DELETED\x10\x05*\x96\x01\n" +
 	"\vLinkVerdict\x12\r\n" +
 	"\tLINK_DONE\x10\x00\x12\r\n" +
 	"\tLINK_SEND\x10\x01\x12\x0e\n" +
@@ -2655,7 +2666,8 @@ const file_messages_links_proto_rawDesc = "" +
 	"\rLINK_NO_QUOTA\x10\x03\x12\x10\n" +
 	"\fLINK_NO_LOCK\x10\x04\x12\x13\n" +
 	"\x0fLINK_INCOMPLETE\x10\x05\x12\x10\n" +
-	"\fLINK_CURRENT\x10\x06B\x12Z\x10tiercel/messagesb\x06proto3"
+	"\fLINK_CURRENT\x10\x06\x12\r\n" +
+	"\tLINK_BUSY\x10\aB\x12Z\x10tiercel/messagesb\x06proto3"
 
 var (
 	file_messages_links_proto_rawDescOnce sync.Once

@@ -90,67 +90,6 @@ func (ChangeRelease_Action) EnumDescriptor() ([]byte, []int) {
 	return file_messages_releases_proto_rawDescGZIP(), []int{5, 0}
 }
 
-type ActivationRow_Pass int32
-
-const (
-	ActivationRow_CHECK   ActivationRow_Pass = 0 // reads the source
-	ActivationRow_COMPARE ActivationRow_Pass = 1 // compares the source with the release that has the name already
-	ActivationRow_COUNT   ActivationRow_Pass = 2 // counts the plain files that will be deleted
-	ActivationRow_COPY    ActivationRow_Pass = 3 // stores the file rows of the release
-	ActivationRow_CLEAR   ActivationRow_Pass = 4 // deletes the source
-	ActivationRow_WRITE   ActivationRow_Pass = 5 // writes the plain files
-	ActivationRow_PRUNE   ActivationRow_Pass = 6 // deletes the other plain files
-)
-
-// Enum value maps for ActivationRow_Pass.
-var (
-	ActivationRow_Pass_name = map[int32]string{
-		0: "CHECK",
-		1: "COMPARE",
-		2: "COUNT",
-		3: "COPY",
-		4: "CLEAR",
-		5: "WRITE",
-		6: "PRUNE",
-	}
-	ActivationRow_Pass_value = map[string]int32{
-		"CHECK":   0,
-		"COMPARE": 1,
-		"COUNT":   2,
-		"COPY":    3,
-		"CLEAR":   4,
-		"WRITE":   5,
-		"PRUNE":   6,
-	}
-)
-
-func (x ActivationRow_Pass) Enum() *ActivationRow_Pass {
-	p := new(ActivationRow_Pass)
-	*p = x
-	return p
-}
-
-func (x ActivationRow_Pass) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ActivationRow_Pass) Descriptor() protoreflect.EnumDescriptor {
-	return file_messages_releases_proto_enumTypes[1].Descriptor()
-}
-
-func (ActivationRow_Pass) Type() protoreflect.EnumType {
-	return &file_messages_releases_proto_enumTypes[1]
-}
-
-func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ActivationRow_Pass.Descriptor instead.
-func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6, 0}
-}
-
 // Release describes one release.
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -646,131 +585,6 @@ func (x *ChangeRelease) GetContinues() string {
 	return ""
 }
 
-// activation row: Q/<tenant>\0<directory>. A PUBLISH or an ACTIVATE that needs more log entries.
-type ActivationRow struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
-	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
-	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // id of the release that has the name already
-	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // log index
-	DueMs         uint64                 `protobuf:"varint,5,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // on the clock of ExpiryRow: from then on Expire continues it
-	Pass          ActivationRow_Pass     `protobuf:"varint,6,opt,name=pass,proto3,enum=tiercel.v1.ActivationRow_Pass" json:"pass,omitempty"`
-	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`                                  // relative path at which the pass continues
-	Chunk         uint32                 `protobuf:"varint,8,opt,name=chunk,proto3" json:"chunk,omitempty"`                                   // manifest row of that file at which it continues
-	Uncopied      uint64                 `protobuf:"fixed64,9,opt,name=uncopied,proto3" json:"uncopied,omitempty"`                            // sum of the hashes of the versions that CHECK has found and COPY has not
-	NeededBytes   int64                  `protobuf:"zigzag64,10,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"` // by how much the tenant's usage will still grow
-	NeededFiles   int64                  `protobuf:"zigzag64,11,opt,name=needed_files,json=neededFiles,proto3" json:"needed_files,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ActivationRow) Reset() {
-	*x = ActivationRow{}
-	mi := &file_messages_releases_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ActivationRow) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ActivationRow) ProtoMessage() {}
-
-func (x *ActivationRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
-func (*ActivationRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *ActivationRow) GetRequest() *ChangeRelease {
-	if x != nil {
-		return x.Request
-	}
-	return nil
-}
-
-func (x *ActivationRow) GetRelease() *Release {
-	if x != nil {
-		return x.Release
-	}
-	return nil
-}
-
-func (x *ActivationRow) GetRepeats() string {
-	if x != nil {
-		return x.Repeats
-	}
-	return ""
-}
-
-func (x *ActivationRow) GetBegan() uint64 {
-	if x != nil {
-		return x.Began
-	}
-	return 0
-}
-
-func (x *ActivationRow) GetDueMs() uint64 {
-	if x != nil {
-		return x.DueMs
-	}
-	return 0
-}
-
-func (x *ActivationRow) GetPass() ActivationRow_Pass {
-	if x != nil {
-		return x.Pass
-	}
-	return ActivationRow_CHECK
-}
-
-func (x *ActivationRow) GetCursor() string {
-	if x != nil {
-		return x.Cursor
-	}
-	return ""
-}
-
-func (x *ActivationRow) GetChunk() uint32 {
-	if x != nil {
-		return x.Chunk
-	}
-	return 0
-}
-
-func (x *ActivationRow) GetUncopied() uint64 {
-	if x != nil {
-		return x.Uncopied
-	}
-	return 0
-}
-
-func (x *ActivationRow) GetNeededBytes() int64 {
-	if x != nil {
-		return x.NeededBytes
-	}
-	return 0
-}
-
-func (x *ActivationRow) GetNeededFiles() int64 {
-	if x != nil {
-		return x.NeededFiles
-	}
-	return 0
-}
-
 // dropped release row: F/<tenant>\0<stored directory>. It owns the file rows of a release that has ended.
 type DroppedReleaseRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -781,7 +595,7 @@ type DroppedReleaseRow struct {
 
 func (x *DroppedReleaseRow) Reset() {
 	*x = DroppedReleaseRow{}
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +607,7 @@ func (x *DroppedReleaseRow) String() string {
 func (*DroppedReleaseRow) ProtoMessage() {}
 
 func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[7]
+	mi := &file_messages_releases_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +620,7 @@ func (x *DroppedReleaseRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedReleaseRow.ProtoReflect.Descriptor instead.
 func (*DroppedReleaseRow) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{7}
+	return file_messages_releases_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DroppedReleaseRow) GetCursor() string {
@@ -829,7 +643,7 @@ type MoveDirectory struct {
 
 func (x *MoveDirectory) Reset() {
 	*x = MoveDirectory{}
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +655,7 @@ func (x *MoveDirectory) String() string {
 func (*MoveDirectory) ProtoMessage() {}
 
 func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_releases_proto_msgTypes[8]
+	mi := &file_messages_releases_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +668,7 @@ func (x *MoveDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveDirectory.ProtoReflect.Descriptor instead.
 func (*MoveDirectory) Descriptor() ([]byte, []int) {
-	return file_messages_releases_proto_rawDescGZIP(), []int{8}
+	return file_messages_releases_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MoveDirectory) GetTenant() string {
@@ -948,28 +762,7 @@ const file_messages_releases_proto_rawDesc = "" +
 	"\x05STAGE\x10\a\x12\v\n" +
 	"\aDISCARD\x10\bB\x0f\n" +
 	"\r_expect_filesB\r\n" +
-	"\v_if_current\"\xd4\x03\n" +
-	"\rActivationRow\x123\n" +
-	"\arequest\x18\x01 \x01(\v2\x19.tiercel.v1.ChangeReleaseR\arequest\x12-\n" +
-	"\arelease\x18\x02 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
-	"\arepeats\x18\x03 \x01(\tR\arepeats\x12\x14\n" +
-	"\x05began\x18\x04 \x01(\x04R\x05began\x12\x15\n" +
-	"\x06due_ms\x18\x05 \x01(\x04R\x05dueMs\x122\n" +
-	"\x04pass\x18\x06 \x01(\x0e2\x1e.tiercel.v1.ActivationRow.PassR\x04pass\x12\x16\n" +
-	"\x06cursor\x18\a \x01(\tR\x06cursor\x12\x14\n" +
-	"\x05chunk\x18\b \x01(\rR\x05chunk\x12\x1a\n" +
-	"\buncopied\x18\t \x01(\x06R\buncopied\x12!\n" +
-	"\fneeded_bytes\x18\n" +
-	" \x01(\x12R\vneededBytes\x12!\n" +
-	"\fneeded_files\x18\v \x01(\x12R\vneededFiles\"T\n" +
-	"\x04Pass\x12\t\n" +
-	"\x05CHECK\x10\x00\x12\v\n" +
-	"\aCOMPARE\x10\x01\x12\t\n" +
-	"\x05COUNT\x10\x02\x12\b\n" +
-	"\x04COPY\x10\x03\x12\t\n" +
-	"\x05CLEAR\x10\x04\x12\t\n" +
-	"\x05WRITE\x10\x05\x12\t\n" +
-	"\x05PRUNE\x10\x06\"+\n" +
+	"\v_if_current\"+\n" +
 	"\x11DroppedReleaseRow\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\"i\n" +
 	"\rMoveDirectory\x12\x16\n" +
@@ -990,33 +783,28 @@ func file_messages_releases_proto_rawDescGZIP() []byte {
 	return file_messages_releases_proto_rawDescData
 }
 
-var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_messages_releases_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_messages_releases_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_messages_releases_proto_goTypes = []any{
 	(ChangeRelease_Action)(0),   // 0: tiercel.v1.ChangeRelease.Action
-	(ActivationRow_Pass)(0),     // 1: tiercel.v1.ActivationRow.Pass
-	(*Release)(nil),             // 2: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil), // 3: tiercel.v1.ReleaseDirectoryRow
-	(*ReleaseIDRow)(nil),        // 4: tiercel.v1.ReleaseIDRow
-	(*ReleaseLease)(nil),        // 5: tiercel.v1.ReleaseLease
-	(*SharedChargeRow)(nil),     // 6: tiercel.v1.SharedChargeRow
-	(*ChangeRelease)(nil),       // 7: tiercel.v1.ChangeRelease
-	(*ActivationRow)(nil),       // 8: tiercel.v1.ActivationRow
-	(*DroppedReleaseRow)(nil),   // 9: tiercel.v1.DroppedReleaseRow
-	(*MoveDirectory)(nil),       // 10: tiercel.v1.MoveDirectory
+	(*Release)(nil),             // 1: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil), // 2: tiercel.v1.ReleaseDirectoryRow
+	(*ReleaseIDRow)(nil),        // 3: tiercel.v1.ReleaseIDRow
+	(*ReleaseLease)(nil),        // 4: tiercel.v1.ReleaseLease
+	(*SharedChargeRow)(nil),     // 5: tiercel.v1.SharedChargeRow
+	(*ChangeRelease)(nil),       // 6: tiercel.v1.ChangeRelease
+	(*DroppedReleaseRow)(nil),   // 7: tiercel.v1.DroppedReleaseRow
+	(*MoveDirectory)(nil),       // 8: tiercel.v1.MoveDirectory
 }
 var file_messages_releases_proto_depIdxs = []int32{
-	5, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
-	2, // 1: tiercel.v1.ReleaseIDRow.deleted:type_name -> tiercel.v1.Release
+	4, // 0: tiercel.v1.ReleaseIDRow.leases:type_name -> tiercel.v1.ReleaseLease
+	1, // 1: tiercel.v1.ReleaseIDRow.deleted:type_name -> tiercel.v1.Release
 	0, // 2: tiercel.v1.ChangeRelease.action:type_name -> tiercel.v1.ChangeRelease.Action
-	7, // 3: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	2, // 4: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	1, // 5: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	3, // [3:3] is the sub-list for method output_type
+	3, // [3:3] is the sub-list for method input_type
+	3, // [3:3] is the sub-list for extension type_name
+	3, // [3:3] is the sub-list for extension extendee
+	0, // [0:3] is the sub-list for field type_name
 }
 
 func init() { file_messages_releases_proto_init() }
@@ -1030,8 +818,8 @@ func file_messages_releases_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_releases_proto_rawDesc), len(file_messages_releases_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   9,
+			NumEnums:      1,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -355,6 +355,128 @@ func (StagingRow_State) EnumDescriptor() ([]byte, []int) {
 	return file_messages_rows_proto_rawDescGZIP(), []int{42, 0}
 }
 
+type ActivationRow_Pass int32
+
+const (
+	ActivationRow_CHECK   ActivationRow_Pass = 0 // reads the source
+	ActivationRow_COMPARE ActivationRow_Pass = 1 // compares the source with the release that has the name already
+	ActivationRow_SURVEY  ActivationRow_Pass = 2 // reads the floors below the directory, or adds up the files of `loser`
+	ActivationRow_COUNT   ActivationRow_Pass = 3 // counts the plain files that will be deleted
+	ActivationRow_COPY    ActivationRow_Pass = 4 // stores the file rows of the release
+	ActivationRow_CLEAR   ActivationRow_Pass = 5 // deletes the source
+	ActivationRow_WRITE   ActivationRow_Pass = 6 // writes the plain files
+	ActivationRow_PRUNE   ActivationRow_Pass = 7 // deletes the other plain files
+	ActivationRow_RESCUE  ActivationRow_Pass = 8 // keeps the files of `loser` as conflicts
+	ActivationRow_FORGET  ActivationRow_Pass = 9 // removes the missing rows of the replaced paths
+)
+
+// Enum value maps for ActivationRow_Pass.
+var (
+	ActivationRow_Pass_name = map[int32]string{
+		0: "CHECK",
+		1: "COMPARE",
+		2: "SURVEY",
+		3: "COUNT",
+		4: "COPY",
+		5: "CLEAR",
+		6: "WRITE",
+		7: "PRUNE",
+		8: "RESCUE",
+		9: "FORGET",
+	}
+	ActivationRow_Pass_value = map[string]int32{
+		"CHECK":   0,
+		"COMPARE": 1,
+		"SURVEY":  2,
+		"COUNT":   3,
+		"COPY":    4,
+		"CLEAR":   5,
+		"WRITE":   6,
+		"PRUNE":   7,
+		"RESCUE":  8,
+		"FORGET":  9,
+	}
+)
+
+func (x ActivationRow_Pass) Enum() *ActivationRow_Pass {
+	p := new(ActivationRow_Pass)
+	*p = x
+	return p
+}
+
+func (x ActivationRow_Pass) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ActivationRow_Pass) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_rows_proto_enumTypes[6].Descriptor()
+}
+
+func (ActivationRow_Pass) Type() protoreflect.EnumType {
+	return &file_messages_rows_proto_enumTypes[6]
+}
+
+func (x ActivationRow_Pass) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ActivationRow_Pass.Descriptor instead.
+func (ActivationRow_Pass) EnumDescriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{43, 0}
+}
+
+type ActivationRow_Kind int32
+
+const (
+	ActivationRow_UNLINKED ActivationRow_Kind = 0 // a client's request
+	ActivationRow_LINKED   ActivationRow_Kind = 1 // a client's request in a linked directory
+	ActivationRow_RECEIVED ActivationRow_Kind = 2 // the other cluster has offered a release, or with the action DELETE its deletion
+	ActivationRow_FOUND    ActivationRow_Kind = 3 // a walk has found a release, which may lack stamps
+)
+
+// Enum value maps for ActivationRow_Kind.
+var (
+	ActivationRow_Kind_name = map[int32]string{
+		0: "UNLINKED",
+		1: "LINKED",
+		2: "RECEIVED",
+		3: "FOUND",
+	}
+	ActivationRow_Kind_value = map[string]int32{
+		"UNLINKED": 0,
+		"LINKED":   1,
+		"RECEIVED": 2,
+		"FOUND":    3,
+	}
+)
+
+func (x ActivationRow_Kind) Enum() *ActivationRow_Kind {
+	p := new(ActivationRow_Kind)
+	*p = x
+	return p
+}
+
+func (x ActivationRow_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ActivationRow_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_messages_rows_proto_enumTypes[7].Descriptor()
+}
+
+func (ActivationRow_Kind) Type() protoreflect.EnumType {
+	return &file_messages_rows_proto_enumTypes[7]
+}
+
+func (x ActivationRow_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ActivationRow_Kind.Descriptor instead.
+func (ActivationRow_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{43, 1}
+}
+
 // bucket row: B/<tenant>\0<name>. The settings of an S3 bucket, whose objects are the files below /<name>/.
 type BucketRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4538,6 +4660,179 @@ func (x *StagingRow) GetActiveMs() uint64 {
 	return 0
 }
 
+// activation row: Q/<tenant>\0<directory>. A PUBLISH or an ACTIVATE that needs more log entries.
+type ActivationRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Request       *ChangeRelease         `protobuf:"bytes,1,opt,name=request,proto3" json:"request,omitempty"`
+	Release       *Release               `protobuf:"bytes,2,opt,name=release,proto3" json:"release,omitempty"`
+	Repeats       string                 `protobuf:"bytes,3,opt,name=repeats,proto3" json:"repeats,omitempty"`           // id of the release that has the name already
+	Began         uint64                 `protobuf:"varint,4,opt,name=began,proto3" json:"began,omitempty"`              // log index
+	DueMs         uint64                 `protobuf:"varint,5,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"` // on the clock of ExpiryRow: from then on Expire continues it
+	Pass          ActivationRow_Pass     `protobuf:"varint,6,opt,name=pass,proto3,enum=tiercel.v1.ActivationRow_Pass" json:"pass,omitempty"`
+	Cursor        string                 `protobuf:"bytes,7,opt,name=cursor,proto3" json:"cursor,omitempty"`                                  // relative path at which the pass continues
+	Chunk         uint32                 `protobuf:"varint,8,opt,name=chunk,proto3" json:"chunk,omitempty"`                                   // manifest row of that file at which it continues
+	Uncopied      uint64                 `protobuf:"fixed64,9,opt,name=uncopied,proto3" json:"uncopied,omitempty"`                            // sum of the hashes of the versions that CHECK has found and COPY has not
+	NeededBytes   int64                  `protobuf:"zigzag64,10,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"` // by how much the tenant's usage will still grow
+	NeededFiles   int64                  `protobuf:"zigzag64,11,opt,name=needed_files,json=neededFiles,proto3" json:"needed_files,omitempty"`
+	Kind          ActivationRow_Kind     `protobuf:"varint,12,opt,name=kind,proto3,enum=tiercel.v1.ActivationRow_Kind" json:"kind,omitempty"`
+	Stamp         *LinkStamp             `protobuf:"bytes,13,opt,name=stamp,proto3" json:"stamp,omitempty"`       // for the plain files; empty: they stay as they are. LINKED has it from CLEAR on
+	Replaced      []*LinkStamp           `protobuf:"bytes,14,rep,name=replaced,proto3" json:"replaced,omitempty"` // of LINKED: the greatest stamps in the directory so far
+	Offered       *LinkStamp             `protobuf:"bytes,15,opt,name=offered,proto3" json:"offered,omitempty"`   // of RECEIVED: the stamp of the record
+	Arrived       *Release               `protobuf:"bytes,16,opt,name=arrived,proto3" json:"arrived,omitempty"`   // of RECEIVED: totals and digest of the files that CHECK has found
+	Loser         string                 `protobuf:"bytes,17,opt,name=loser,proto3" json:"loser,omitempty"`       // of RECEIVED: id of the release of that name, if it has lost a conflict
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivationRow) Reset() {
+	*x = ActivationRow{}
+	mi := &file_messages_rows_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivationRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivationRow) ProtoMessage() {}
+
+func (x *ActivationRow) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_rows_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivationRow.ProtoReflect.Descriptor instead.
+func (*ActivationRow) Descriptor() ([]byte, []int) {
+	return file_messages_rows_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ActivationRow) GetRequest() *ChangeRelease {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetRelease() *Release {
+	if x != nil {
+		return x.Release
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetRepeats() string {
+	if x != nil {
+		return x.Repeats
+	}
+	return ""
+}
+
+func (x *ActivationRow) GetBegan() uint64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetDueMs() uint64 {
+	if x != nil {
+		return x.DueMs
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetPass() ActivationRow_Pass {
+	if x != nil {
+		return x.Pass
+	}
+	return ActivationRow_CHECK
+}
+
+func (x *ActivationRow) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ActivationRow) GetChunk() uint32 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetUncopied() uint64 {
+	if x != nil {
+		return x.Uncopied
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetNeededBytes() int64 {
+	if x != nil {
+		return x.NeededBytes
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetNeededFiles() int64 {
+	if x != nil {
+		return x.NeededFiles
+	}
+	return 0
+}
+
+func (x *ActivationRow) GetKind() ActivationRow_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return ActivationRow_UNLINKED
+}
+
+func (x *ActivationRow) GetStamp() *LinkStamp {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetReplaced() []*LinkStamp {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetOffered() *LinkStamp {
+	if x != nil {
+		return x.Offered
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetArrived() *Release {
+	if x != nil {
+		return x.Arrived
+	}
+	return nil
+}
+
+func (x *ActivationRow) GetLoser() string {
+	if x != nil {
+		return x.Loser
+	}
+	return ""
+}
+
 type LinkStamp_Seen struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Origin        uint64                 `protobuf:"fixed64,1,opt,name=origin,proto3" json:"origin,omitempty"`
@@ -4548,7 +4843,7 @@ type LinkStamp_Seen struct {
 
 func (x *LinkStamp_Seen) Reset() {
 	*x = LinkStamp_Seen{}
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4855,7 @@ func (x *LinkStamp_Seen) String() string {
 func (*LinkStamp_Seen) ProtoMessage() {}
 
 func (x *LinkStamp_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[44]
+	mi := &file_messages_rows_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +4896,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4613,7 +4908,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[45]
+	mi := &file_messages_rows_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4664,7 +4959,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4971,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5231,7 +5526,46 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05ENDED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
 	"\n" +
-	"\x06SEALED\x10\x02*O\n" +
+	"\x06SEALED\x10\x02\"\xbd\x06\n" +
+	"\rActivationRow\x123\n" +
+	"\arequest\x18\x01 \x01(\v2\x19.tiercel.v1.ChangeReleaseR\arequest\x12-\n" +
+	"\arelease\x18\x02 \x01(\v2\x13.tiercel.v1.ReleaseR\arelease\x12\x18\n" +
+	"\arepeats\x18\x03 \x01(\tR\arepeats\x12\x14\n" +
+	"\x05began\x18\x04 \x01(\x04R\x05began\x12\x15\n" +
+	"\x06due_ms\x18\x05 \x01(\x04R\x05dueMs\x122\n" +
+	"\x04pass\x18\x06 \x01(\x0e2\x1e.tiercel.v1.ActivationRow.PassR\x04pass\x12\x16\n" +
+	"\x06cursor\x18\a \x01(\tR\x06cursor\x12\x14\n" +
+	"\x05chunk\x18\b \x01(\rR\x05chunk\x12\x1a\n" +
+	"\buncopied\x18\t \x01(\x06R\buncopied\x12!\n" +
+	"\fneeded_bytes\x18\n" +
+	" \x01(\x12R\vneededBytes\x12!\n" +
+	"\fneeded_files\x18\v \x01(\x12R\vneededFiles\x122\n" +
+	"\x04kind\x18\f \x01(\x0e2\x1e.tiercel.v1.ActivationRow.KindR\x04kind\x12+\n" +
+	"\x05stamp\x18\r \x01(\v2\x15.tiercel.v1.LinkStampR\x05stamp\x121\n" +
+	"\breplaced\x18\x0e \x03(\v2\x15.tiercel.v1.LinkStampR\breplaced\x12/\n" +
+	"\aoffered\x18\x0f \x01(\v2\x15.tiercel.v1.LinkStampR\aoffered\x12-\n" +
+	"\aarrived\x18\x10 \x01(\v2\x13.tiercel.v1.ReleaseR\aarrived\x12\x14\n" +
+	"\x05loser\x18\x11 \x01(\tR\x05loser\"x\n" +
+	"\x04Pass\x12\t\n" +
+	"\x05CHECK\x10\x00\x12\v\n" +
+	"\aCOMPARE\x10\x01\x12\n" +
+	"\n" +
+	"\x06SURVEY\x10\x02\x12\t\n" +
+	"\x05COUNT\x10\x03\x12\b\n" +
+	"\x04COPY\x10\x04\x12\t\n" +
+	"\x05CLEAR\x10\x05\x12\t\n" +
+	"\x05WRITE\x10\x06\x12\t\n" +
+	"\x05PRUNE\x10\a\x12\n" +
+	"\n" +
+	"\x06RESCUE\x10\b\x12\n" +
+	"\n" +
+	"\x06FORGET\x10\t\"9\n" +
+	"\x04Kind\x12\f\n" +
+	"\bUNLINKED\x10\x00\x12\n" +
+	"\n" +
+	"\x06LINKED\x10\x01\x12\f\n" +
+	"\bRECEIVED\x10\x02\x12\t\n" +
+	"\x05FOUND\x10\x03*O\n" +
 	"\vVolumeState\x12\x1c\n" +
 	"\x18VOLUME_STATE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04OPEN\x10\x01\x12\n" +
@@ -5283,8 +5617,8 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 	return file_messages_rows_proto_rawDescData
 }
 
-var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -5292,118 +5626,130 @@ var file_messages_rows_proto_goTypes = []any{
 	(JobKind)(0),                 // 3: tiercel.v1.JobKind
 	(JobState)(0),                // 4: tiercel.v1.JobState
 	(StagingRow_State)(0),        // 5: tiercel.v1.StagingRow.State
-	(*BucketRow)(nil),            // 6: tiercel.v1.BucketRow
-	(*NamedBucket)(nil),          // 7: tiercel.v1.NamedBucket
-	(*MultipartRow)(nil),         // 8: tiercel.v1.MultipartRow
-	(*Assembly)(nil),             // 9: tiercel.v1.Assembly
-	(*MultipartRef)(nil),         // 10: tiercel.v1.MultipartRef
-	(*ListedUpload)(nil),         // 11: tiercel.v1.ListedUpload
-	(*Extent)(nil),               // 12: tiercel.v1.Extent
-	(*FileRow)(nil),              // 13: tiercel.v1.FileRow
-	(*Digests)(nil),              // 14: tiercel.v1.Digests
-	(*ObjectLock)(nil),           // 15: tiercel.v1.ObjectLock
-	(*LockRule)(nil),             // 16: tiercel.v1.LockRule
-	(*LinkStamp)(nil),            // 17: tiercel.v1.LinkStamp
-	(*ReleaseRow)(nil),           // 18: tiercel.v1.ReleaseRow
-	(*ListedRelease)(nil),        // 19: tiercel.v1.ListedRelease
-	(*ManifestRow)(nil),          // 20: tiercel.v1.ManifestRow
-	(*VolumeMember)(nil),         // 21: tiercel.v1.VolumeMember
-	(*LostRange)(nil),            // 22: tiercel.v1.LostRange
-	(*VolumeRow)(nil),            // 23: tiercel.v1.VolumeRow
-	(*TenantRow)(nil),            // 24: tiercel.v1.TenantRow
-	(*FileLimit)(nil),            // 25: tiercel.v1.FileLimit
-	(*VersionClock)(nil),         // 26: tiercel.v1.VersionClock
-	(*ClockSpan)(nil),            // 27: tiercel.v1.ClockSpan
-	(*VersioningRow)(nil),        // 28: tiercel.v1.VersioningRow
-	(*ExpiredRow)(nil),           // 29: tiercel.v1.ExpiredRow
-	(*ExpiryRow)(nil),            // 30: tiercel.v1.ExpiryRow
-	(*SessionRow)(nil),           // 31: tiercel.v1.SessionRow
-	(*SessionResult)(nil),        // 32: tiercel.v1.SessionResult
-	(*UploadRow)(nil),            // 33: tiercel.v1.UploadRow
-	(*IdempotencyRow)(nil),       // 34: tiercel.v1.IdempotencyRow
-	(*WorkerRow)(nil),            // 35: tiercel.v1.WorkerRow
-	(*WorkerTransition)(nil),     // 36: tiercel.v1.WorkerTransition
-	(*ClusterRow)(nil),           // 37: tiercel.v1.ClusterRow
-	(*MaintenanceRow)(nil),       // 38: tiercel.v1.MaintenanceRow
-	(*TermStart)(nil),            // 39: tiercel.v1.TermStart
-	(*LicenseRow)(nil),           // 40: tiercel.v1.LicenseRow
-	(*VolumeRange)(nil),          // 41: tiercel.v1.VolumeRange
-	(*Settings)(nil),             // 42: tiercel.v1.Settings
-	(*JobRow)(nil),               // 43: tiercel.v1.JobRow
-	(*JobQuarantine)(nil),        // 44: tiercel.v1.JobQuarantine
-	(*StormBrake)(nil),           // 45: tiercel.v1.StormBrake
-	(*TierRow)(nil),              // 46: tiercel.v1.TierRow
-	(*CommandResult)(nil),        // 47: tiercel.v1.CommandResult
-	(*StagingRow)(nil),           // 48: tiercel.v1.StagingRow
-	nil,                          // 49: tiercel.v1.FileRow.MetaEntry
-	(*LinkStamp_Seen)(nil),       // 50: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 51: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 52: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 53: tiercel.v1.CommandResult.DetailsEntry
-	(*Release)(nil),              // 54: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 55: tiercel.v1.ReleaseDirectoryRow
-	(*LifecycleTotals)(nil),      // 56: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 57: tiercel.v1.BackupPin
+	(ActivationRow_Pass)(0),      // 6: tiercel.v1.ActivationRow.Pass
+	(ActivationRow_Kind)(0),      // 7: tiercel.v1.ActivationRow.Kind
+	(*BucketRow)(nil),            // 8: tiercel.v1.BucketRow
+	(*NamedBucket)(nil),          // 9: tiercel.v1.NamedBucket
+	(*MultipartRow)(nil),         // 10: tiercel.v1.MultipartRow
+	(*Assembly)(nil),             // 11: tiercel.v1.Assembly
+	(*MultipartRef)(nil),         // 12: tiercel.v1.MultipartRef
+	(*ListedUpload)(nil),         // 13: tiercel.v1.ListedUpload
+	(*Extent)(nil),               // 14: tiercel.v1.Extent
+	(*FileRow)(nil),              // 15: tiercel.v1.FileRow
+	(*Digests)(nil),              // 16: tiercel.v1.Digests
+	(*ObjectLock)(nil),           // 17: tiercel.v1.ObjectLock
+	(*LockRule)(nil),             // 18: tiercel.v1.LockRule
+	(*LinkStamp)(nil),            // 19: tiercel.v1.LinkStamp
+	(*ReleaseRow)(nil),           // 20: tiercel.v1.ReleaseRow
+	(*ListedRelease)(nil),        // 21: tiercel.v1.ListedRelease
+	(*ManifestRow)(nil),          // 22: tiercel.v1.ManifestRow
+	(*VolumeMember)(nil),         // 23: tiercel.v1.VolumeMember
+	(*LostRange)(nil),            // 24: tiercel.v1.LostRange
+	(*VolumeRow)(nil),            // 25: tiercel.v1.VolumeRow
+	(*TenantRow)(nil),            // 26: tiercel.v1.TenantRow
+	(*FileLimit)(nil),            // 27: tiercel.v1.FileLimit
+	(*VersionClock)(nil),         // 28: tiercel.v1.VersionClock
+	(*ClockSpan)(nil),            // 29: tiercel.v1.ClockSpan
+	(*VersioningRow)(nil),        // 30: tiercel.v1.VersioningRow
+	(*ExpiredRow)(nil),           // 31: tiercel.v1.ExpiredRow
+	(*ExpiryRow)(nil),            // 32: tiercel.v1.ExpiryRow
+	(*SessionRow)(nil),           // 33: tiercel.v1.SessionRow
+	(*SessionResult)(nil),        // 34: tiercel.v1.SessionResult
+	(*UploadRow)(nil),            // 35: tiercel.v1.UploadRow
+	(*IdempotencyRow)(nil),       // 36: tiercel.v1.IdempotencyRow
+	(*WorkerRow)(nil),            // 37: tiercel.v1.WorkerRow
+	(*WorkerTransition)(nil),     // 38: tiercel.v1.WorkerTransition
+	(*ClusterRow)(nil),           // 39: tiercel.v1.ClusterRow
+	(*MaintenanceRow)(nil),       // 40: tiercel.v1.MaintenanceRow
+	(*TermStart)(nil),            // 41: tiercel.v1.TermStart
+	(*LicenseRow)(nil),           // 42: tiercel.v1.LicenseRow
+	(*VolumeRange)(nil),          // 43: tiercel.v1.VolumeRange
+	(*Settings)(nil),             // 44: tiercel.v1.Settings
+	(*JobRow)(nil),               // 45: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),        // 46: tiercel.v1.JobQuarantine
+	(*StormBrake)(nil),           // 47: tiercel.v1.StormBrake
+	(*TierRow)(nil),              // 48: tiercel.v1.TierRow
+	(*CommandResult)(nil),        // 49: tiercel.v1.CommandResult
+	(*StagingRow)(nil),           // 50: tiercel.v1.StagingRow
+	(*ActivationRow)(nil),        // 51: tiercel.v1.ActivationRow
+	nil,                          // 52: tiercel.v1.FileRow.MetaEntry
+	(*LinkStamp_Seen)(nil),       // 53: tiercel.v1.LinkStamp.Seen
+	(*ExpiredRow_Gap)(nil),       // 54: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 55: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 56: tiercel.v1.CommandResult.DetailsEntry
+	(*Release)(nil),              // 57: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 58: tiercel.v1.ReleaseDirectoryRow
+	(*LifecycleTotals)(nil),      // 59: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 60: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 61: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
-	6,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
-	13, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
-	9,  // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
-	10, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
-	8,  // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	12, // 5: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	49, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	14, // 7: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	17, // 8: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	15, // 9: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	50, // 10: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	17, // 11: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	54, // 12: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
-	17, // 13: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	18, // 14: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	55, // 15: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
-	12, // 16: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
+	15, // 1: tiercel.v1.MultipartRow.file:type_name -> tiercel.v1.FileRow
+	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
+	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
+	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
+	14, // 5: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	52, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	16, // 7: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	19, // 8: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	17, // 9: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	53, // 10: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	19, // 11: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	57, // 12: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	19, // 13: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	20, // 14: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	58, // 15: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	14, // 16: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 17: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	21, // 18: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	22, // 19: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	41, // 20: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	41, // 21: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	26, // 22: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	25, // 23: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	27, // 24: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	23, // 18: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	24, // 19: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	43, // 20: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	43, // 21: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	28, // 22: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	27, // 23: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	29, // 24: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
 	1,  // 25: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	16, // 26: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	51, // 27: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	27, // 28: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	56, // 29: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	56, // 30: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	32, // 31: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	47, // 32: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	52, // 33: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	18, // 26: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	54, // 27: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	29, // 28: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	59, // 29: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	59, // 30: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	34, // 31: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	49, // 32: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	55, // 33: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
 	2,  // 34: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	36, // 35: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	38, // 35: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
 	2,  // 36: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
 	2,  // 37: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	46, // 38: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	45, // 39: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	42, // 40: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	40, // 41: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	41, // 42: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	39, // 43: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	41, // 44: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	57, // 45: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	38, // 46: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	48, // 38: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	47, // 39: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	44, // 40: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	42, // 41: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	43, // 42: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	41, // 43: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	43, // 44: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	60, // 45: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	40, // 46: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
 	3,  // 47: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
 	4,  // 48: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	44, // 49: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	53, // 50: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	54, // 51: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	46, // 49: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	56, // 50: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	57, // 51: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
 	5,  // 52: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	61, // 53: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	57, // 54: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 55: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 56: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	19, // 57: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	19, // 58: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	19, // 59: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	57, // 60: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5421,8 +5767,8 @@ func file_messages_rows_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
-			NumEnums:      6,
-			NumMessages:   48,
+			NumEnums:      8,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,13 +2,16 @@ package simtest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/cluster/release"
+	"tiercel/internal/releases"
 	"tiercel/messages"
 )
 
@@ -138,4 +141,49 @@ func TestLinkRelease_ManyAreCopiedAndDeletedTogether(t *testing.T) {
 	w.wan.cuts--
 	w.converge()
 	require.Len(t, w.b.releaseFiles(), 4)
+}
+
+func TestLinkRelease_LargeOnesArriveAlthoughBothSitesCrashBetweenTheirSteps(t *testing.T) {
+	const dir = modelDir
+	w := newTwoSites(t, linkParams{seed: 28, largeReleases: true})
+	plain := func(s *site) (files []string) {
+		listed, _, _ := s.master().catalog.List(clientTenant, dir, "", "", model.MaxListLimit)
+		for _, f := range listed {
+			files = append(files, f.Path[len(dir):]+" "+f.Row.ContentType)
+		}
+		return files
+	}
+	publish := func(name string) {
+		for _, file := range steppedContent(name) {
+			w.a.must(func(n *siteNode) error {
+				meta := map[string]string{"k": strings.Repeat("v", 4000)}
+				_, err := n.putBytes(model.PutRequest{Path: "/staged/" + file[:4], ContentType: name, Meta: meta}, nil)
+				return err
+			})
+		}
+		w.a.must(func(n *siteNode) error {
+			_, err := n.releases().Publish(n.ctx, releases.Publication{Directory: dir, Name: name, From: "/staged/"})
+			return err
+		})
+	}
+	publish("a")
+	w.a.must(func(n *siteNode) error { // it follows the release, at the end of a long ack
+		_, err := n.Ask(n.ctx, n.Local(gatewayPath),
+			&messages.Delete{Header: &messages.Header{BudgetMs: 5000}, Tenant: clientTenant, Path: dir + "0299"})
+		return err
+	})
+	w.addLink()
+	w.inSync()
+	require.Equal(t, steppedContent("a")[:steppedFiles-1], plain(w.b))
+
+	publish("b")
+	w.until("the directory begins to change", func() bool {
+		return w.b.master().catalog.Version(clientTenant, dir+"0150", 0).GetContentType() == "b"
+	})
+	require.Len(t, w.b.master().catalog.Releases(clientTenant, dir), 1, "it took only one step")
+	w.a.crashAll(true)
+	w.b.crashAll(true)
+	w.inSync()
+	require.Equal(t, steppedContent("b"), plain(w.b))
+	require.True(t, w.b.master().catalog.Releases(clientTenant, dir)[0].Current)
 }

@@ -42,6 +42,8 @@ type linkParams struct {
 	faulty      bool           // clients and faults are random
 	knobs       *regexp.Regexp // see Params.Knobs
 	storedIndex bool           // see Params.StoredIndex
+
+	largeReleases bool // modelDir is linked, and the story checks it
 }
 
 // twoSites is two clusters in one world. The link is added in a, which therefore drives it.
@@ -184,7 +186,7 @@ func (w *twoSites) until(what string, holds func() bool) {
 
 func (w *twoSites) addLink() {
 	prefixes := []string{linkedDir}
-	if w.params.releases {
+	if w.params.releases || w.params.largeReleases {
 		prefixes = append(prefixes, modelDir)
 	}
 	w.a.must(func(n *siteNode) error {

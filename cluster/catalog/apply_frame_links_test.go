@@ -107,7 +107,6 @@ func (l linked) receive(path string) {
 	l.keepLoser(path, l.current(path))
 	l.endUploads(uploadName(partOf(link.UploadID(path), "")))
 	if model.InReleasesDir(path) {
-		l.may(l.root+"n", "*")
 		l.dropIncomplete()
 	}
 }
@@ -213,7 +212,7 @@ func (l linked) ack(m *messages.ChangeLink) {
 	for _, ack := range m.GetAck().GetAcks() {
 		key := l.root + "p" + ack.Path
 		l.may(key, "queue reason")
-		l.mayIf(ack.Sent, key, "since_unix_ms first_change")
+		l.mayIf(ack.Sent, key, "since_unix_ms first_change cursor")
 		l.mayIf(ack.Sent && ack.Change == rowBefore[*messages.LinkPending](l.frame, key).GetChange(), key, "-")
 		if place, ok := release.Parse(ack.Path); ok {
 			for name := range rowsBefore[proto.Message](l.frame, l.root+"d"+place.Directory) {

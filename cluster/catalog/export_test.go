@@ -25,7 +25,7 @@ func RenameWork(c *Catalog, cmd *messages.Command) (expected, work table.Work) {
 func SameCaches(a, b *Catalog) bool {
 	data := func(c *Catalog) any {
 		s := c.state
-		s.OnChange, s.OnWorkerGone, s.Planner, s.ApplyLocal = nil, nil, nil, nil
+		s.OnChange, s.OnWorkerGone, s.Planner, s.ApplyLocal, s.Linker = nil, nil, nil, nil, nil
 		return s
 	}
 	return reflect.DeepEqual(data(a), data(b))

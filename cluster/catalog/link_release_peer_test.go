@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"tiercel/cluster/catalog"
 	"tiercel/cluster/link"
-	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -57,16 +57,28 @@ func TestLinkRelease_APeerCannotAddFilesToALocalRelease(t *testing.T) {
 	assert.Len(t, b.releaseFiles(llm, "one").Files, 1)
 }
 
-func TestLinkRelease_TheFilesOfIncompleteReleasesAreLimited(t *testing.T) {
+func TestLinkRelease_TheFilesOfIncompleteReleasesAreFreedWithinTheBudget(t *testing.T) {
 	_, b := releaseRigs(t, false)
-	x := &messages.Release{Name: "one", Id: release.Hash("one")}
-	b.announce(x)
-	for i := range link.MaxIncompleteFiles + model.MaxAtomicFiles {
-		b.receiveEmpty(x.Id, fmt.Sprintf("%06d", i))
+	var ids []string
+	for i := range 100 {
+		ids = append(ids, b.announce(&messages.Release{Name: fmt.Sprint(i), Id: release.Hash(ids...)}).Release.Id)
 	}
+	for i := range 30 * len(ids) {
+		b.receiveEmpty(ids[i/30], fmt.Sprintf("%0900d", i))
+	}
+	require.Empty(t, b.inBudget(removeLink()).Code)
 	b.finishInBackground()
 	_, files := b.used()
-	assert.LessOrEqual(t, files, int64(link.MaxIncompleteFiles))
+	assert.Zero(t, files)
+}
+
+func TestLinkRelease_ItsDirectoryIsListedWhileItArrives(t *testing.T) {
+	r := receivingRig(t)
+	r.announce(&messages.Release{Name: "one", Id: release.Hash("one")})
+	require.NoError(t, r.c.View().Read(func(v *catalog.ViewReader) {
+		list := &messages.List{Tenant: "default", Of: messages.List_RELEASE_DIRECTORIES, Prefix: "/m/"}
+		assert.Equal(t, []string{llm}, v.Page(list).Prefixes, "its bucket could be deleted")
+	}))
 }
 
 func TestLinkRelease_AStampIsSmall(t *testing.T) {

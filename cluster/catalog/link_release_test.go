@@ -1,6 +1,7 @@
 package catalog_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -214,4 +215,67 @@ func TestLinkRelease_DoesNotReviveADeletedFileInARestoredCluster(t *testing.T) {
 	}
 	assert.Equal(t, "one", restored.latest())
 	assert.Zero(t, restored.sizeOf(llm+"w"))
+}
+
+func TestLinkRelease_ATypicalModelChangesInOneEntryInBothClusters(t *testing.T) {
+	a, b := releaseRigs(t, false)
+	for _, name := range []string{"one", "two"} {
+		a.load(200, func(i int) *messages.Command { return a.put(fmt.Sprintf("/s/model-%05d.safetensors", i), 10) })
+		require.True(t, a.inBudget(publishFrom("/s/", llm, name)).Created)
+		queued := a.fresh(0).Entries
+		record := queued[len(queued)-1]
+		b.verdictOn(record)
+		query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.Path}}
+		page, err := a.c.ReadLink(linkRef, query, 0)
+		require.NoError(t, err)
+		b.load(len(page.Entries), func(i int) *messages.Command { return b.incoming(page.Entries[i]) })
+		b.inBudget(offer(record))
+		assert.Equal(t, name, b.latest())
+	}
+}
+
+func TestLinkRelease_ALargeOneCountsAsUnsentBetweenItsSteps(t *testing.T) {
+	a, _ := releaseRigs(t, false)
+	a.mustDo(dated(1000, a.put(llm+"00000", 10)))
+	a.fill("/s/", 0, manyFiles/4, 1)
+	a.stepTo(messages.ActivationRow_WRITE, publishFrom("/s/", llm, "one"))
+	assert.Empty(t, a.fresh(5000).Entries)
+	assert.EqualValues(t, 1000, a.fresh(5000).Site.SentUntilUnixMs, "the age of the write that it has replaced")
+	a.finishInBackground()
+	assert.Len(t, a.fresh(5000).Entries, 1)
+}
+
+func TestLinkRelease_ALargeOneFailsIfItsClusterBecomesTheTargetBeforeItIsVisible(t *testing.T) {
+	a, _ := releaseRigs(t, false)
+	a.fill("/s/", 0, manyFiles/2, 1)
+	cmd := publishFrom("/s/", llm, "one")
+	a.stepTo(messages.ActivationRow_COPY, cmd)
+	terms := &messages.LinkTerms{Role: &messages.LinkRole{Epoch: 4, Source: "b"}}
+	a.mustDo(changeLink(&messages.ChangeLink{Kind: &messages.ChangeLink_Merge{Merge: terms}}))
+	assert.Equal(t, "link_target", a.inSteps(cmd).Details["reason"])
+	a.finishInBackground()
+	assert.Empty(t, a.bySize(llm, ""))
+}
+
+func TestLinkRelease_AWalkQueuesTheRecordOnceForAllItsFiles(t *testing.T) {
+	a, _ := releaseRigs(t, false)
+	a.fill(llm, 0, 2, 1)
+	a.mustDo(publishFrom("", llm, "one"))
+	before := a.fresh(0).Site.Changes
+	a.mustDo(enqueue(llm+"00000", llm+"00001"))
+	assert.Equal(t, before+1, a.fresh(0).Site.Changes)
+}
+
+func TestLinkRelease_StampsFollowTheOrderOfItsCommitWhateverTheClockShows(t *testing.T) {
+	a, _ := releaseRigs(t, false)
+	stamp := func(name string) *messages.LinkStamp { return a.c.Version("default", llm+name, 0).GetLinkStamp() }
+	a.mustDo(a.put(llm+"after", 10))
+	a.fill("/s/", 0, manyFiles/2, 1)
+	cmd := publishFrom("/s/", llm, "one")
+	a.stepTo(messages.ActivationRow_COPY, cmd)
+	a.inBudget(dated(9000, a.put(llm+"before", 10)))
+	a.stepTo(messages.ActivationRow_WRITE, cmd)
+	a.inBudget(dated(1, a.put(llm+"after", 10)))
+	assert.Negative(t, link.Compare(stamp("before"), stamp("00000")))
+	assert.Positive(t, link.Compare(stamp("after"), stamp("00000")))
 }

@@ -72,6 +72,7 @@ func empty(ix kv.Index, knows uint32) *Catalog {
 	c.Queries, c.rules, s.Knows = s, c.newRules(), knows
 	// These are all the calls from a layer to a higher one.
 	s.OnChange, s.OnWorkerGone, s.Planner, s.ApplyLocal = c.derive, s.DropUploadsOf, s, c.dispatch
+	s.Linker = s
 	return c
 }
 

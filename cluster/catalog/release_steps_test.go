@@ -187,13 +187,8 @@ func TestPublish_TakesMoreFilesThanARename(t *testing.T) {
 
 func TestChangesInOneEntry_AreLimitedByTheBytesOfTheirRows(t *testing.T) {
 	r, _ := releaseRigs(t, false)
-	r.fill("/s/", 0, manyFiles, 1)
 	r.fill("/t/", 0, 2*manyFiles, 1)
 	r.refusesFor("rename_too_large", moveDirectory("/t/", "/x/", false))
-	r.refusesFor(model.ReasonTooManyFiles, publishFrom("/t/", llm, "a"))
-	r.load(1, func(int) *messages.Command { return publishFrom("/s/", llm, "a") })
-	assert.Equal(t, "a", r.latest())
-	assert.True(t, r.inSteps(publishFrom("/t/", "/unlinked/", "a")).Created)
 }
 
 func TestPublish_EqualChecksumsMakeNoRepeat(t *testing.T) {

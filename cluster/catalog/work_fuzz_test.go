@@ -116,7 +116,7 @@ func (m meter) setRule(rule *messages.LifecycleRule) {
 }
 
 func (m meter) link() {
-	m.must(createLink(&messages.LinkScope{
+	m.apply(createLink(&messages.LinkScope{
 		Name: "dr", Id: 7, Tenant: "default", Prefixes: []string{"/m/"}, TwoWay: true, Founder: "c-1",
 	}, "peer"))
 }
@@ -157,6 +157,8 @@ var costlyRequests = []func(m meter, dir string){
 		}})
 	},
 	func(m meter, _ string) { m.link() },
+	meter.sendRelease,
+	meter.receiveRelease,
 	func(m meter, dir string) {
 		for of := range messages.List_Of_name {
 			for _, marker := range []string{"", "z"} {
@@ -203,9 +205,6 @@ var costlyRequests = []func(m meter, dir string){
 		require.True(m.t, res.Code != "" || len(res.Verdicts)+int(res.Id) == len(entries), "entries are skipped")
 	},
 	func(m meter, dir string) {
-		if m.readLink(&messages.LinkQuery{}) != nil {
-			return // a linked directory changes in one entry, which has higher limits
-		}
 		for _, cmd := range []*messages.Command{
 			publishFrom(dir, llm, "a"), changeRelease(messages.ChangeRelease_ACTIVATE, llm, "a"),
 			changeRelease(messages.ChangeRelease_DELETE, llm, "a"),

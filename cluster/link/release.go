@@ -27,6 +27,29 @@ func Activation(
 	return stamp
 }
 
+// Greatest adds a stamp, which may be nil, to those that Activation needs: the greatest of each of the newest origins.
+func Greatest(stamps []*messages.LinkStamp, s *messages.LinkStamp) []*messages.LinkStamp {
+	switch i := slices.IndexFunc(stamps, func(x *messages.LinkStamp) bool { return x.Origin == s.GetOrigin() }); {
+	case s == nil:
+	case i < 0:
+		stamps = append(stamps, s)
+	case Compare(s, stamps[i]) > 0:
+		stamps[i] = s
+	}
+	slices.SortFunc(stamps, func(a, b *messages.LinkStamp) int { return Compare(b, a) })
+	return stamps[:min(len(stamps), maxSeen+1)]
+}
+
+// NextAfter is Next for a path that an activation has not reached yet. The stamp is greater than the activation, but
+// does not claim to know it.
+func NextAfter(
+	row *messages.LinkRow, replaced, activation *messages.LinkStamp, origin uint64, unixMs int64,
+) *messages.LinkStamp {
+	stamp := Next(row, activation, origin, unixMs)
+	stamp.Seen = Next(row, replaced, origin, unixMs).Seen
+	return stamp
+}
+
 // maxStampBytes bounds an encoded stamp with its unknown fields. Each file of a directory gets a copy of an activation.
 const maxStampBytes = 1024
 

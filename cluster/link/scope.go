@@ -25,8 +25,6 @@ const (
 	MaxPageBytes = 256 << 10
 	// MaxMissing bounds the paths that a cluster remembers as offered and not arrived.
 	MaxMissing = 10_000
-	// MaxIncompleteFiles bounds the stored files of a link's incomplete releases, because one log entry frees them.
-	MaxIncompleteFiles = 10 * model.MaxAtomicFiles
 	// MaxReasonBytes bounds the text that is kept for a held file or a broken connection.
 	MaxReasonBytes = 400
 	// TombstoneSeconds is how long a deletion is remembered: 90 days, and in any case until it was sent.

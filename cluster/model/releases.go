@@ -8,7 +8,7 @@ const LatestRelease = "latest"
 // Limits of releases.
 const (
 	MaxReleaseFiles          = 1_000_000
-	MaxAtomicFiles           = 10_000 // of a renamed directory, and of a release in a linked one
+	MaxAtomicFiles           = 10_000 // of a renamed directory
 	MaxReleases              = 1_000  // of one directory
 	MaxReleaseNameBytes      = 128
 	MaxReleaseDirectoryBytes = 900

@@ -86,14 +86,25 @@ func (e *end) report(ctx context.Context, report *messages.LinkReport) error {
 	return e.change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Report{Report: report}})
 }
 
-// offer returns a messages.LinkVerdict for each entry.
-func (e *end) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
+// complete repeats a change for as long as its only verdict is LINK_BUSY, and returns the verdicts.
+func (s *session) complete(ctx context.Context, e *end, change *messages.ChangeLink) ([]byte, error) {
+	for {
+		answer, err := e.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Change{Change: change}})
+		if err != nil || !slices.Equal(answer.Verdicts, []byte{byte(messages.LinkVerdict_LINK_BUSY)}) {
+			return answer.GetVerdicts(), err
+		}
+		s.cfg.Env.Sleep(ctx, pollEvery)
+	}
+}
+
+// offer returns the receiver's messages.LinkVerdict for each entry.
+func (l *lane) offer(ctx context.Context, entries []*messages.LinkEntry) ([]byte, error) {
 	offer := &messages.ChangeLink{Kind: &messages.ChangeLink_Offer{Offer: &messages.LinkEntries{Entries: entries}}}
-	answer, err := e.call(ctx, &messages.LinkCall{Kind: &messages.LinkCall_Change{Change: offer}})
-	if err == nil && len(answer.Verdicts) != len(entries) {
+	verdicts, err := l.complete(ctx, l.to, offer)
+	if err == nil && len(verdicts) != len(entries) {
 		err = errMalformed()
 	}
-	return answer.GetVerdicts(), err
+	return verdicts, err
 }
 
 func (e *end) fetch(ctx context.Context, pieces []*messages.LinkPiece) ([]*messages.LinkPiece, error) {

@@ -108,7 +108,7 @@ func (t *transfer) decided(verdict messages.LinkVerdict) bool {
 
 // sendPage offers the entries of a page, sends the content that the other cluster lacks, and logs the outcomes.
 func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
-	verdicts, err := l.to.offer(ctx, page.Entries)
+	verdicts, err := l.offer(ctx, page.Entries)
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (l *lane) sendPage(ctx context.Context, page *messages.LinkPage) error {
 			entry: entry, reuse: verdict == messages.LinkVerdict_LINK_REUSE,
 			ack: &messages.LinkAck{Path: entry.Path, Change: entry.Pending.Change},
 		}
-		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE
+		isRelease := verdict == messages.LinkVerdict_LINK_INCOMPLETE || verdict == messages.LinkVerdict_LINK_BUSY
 		switch t.ack.Queue = l.queueFor(max(size, entry.Pending.Bytes)); {
 		case t.decided(verdict):
 		case (entry.Pending.Reason == noQuota || entry.Pending.Reason == noLock) && size > 0: // it is accepted now
@@ -177,7 +177,8 @@ func (l *lane) acknowledge(ctx context.Context, page *messages.LinkPage, acks []
 	}
 	for some := range slices.Chunk(acks, most) {
 		ack := &messages.LinkAcks{ReadUnixMs: page.Site.NowUnixMs, Acks: some}
-		if err := l.from.change(ctx, &messages.ChangeLink{Kind: &messages.ChangeLink_Ack{Ack: ack}}); err != nil {
+		if _, err := l.complete(ctx, l.from,
+			&messages.ChangeLink{Kind: &messages.ChangeLink_Ack{Ack: ack}}); err != nil {
 			return err
 		}
 	}

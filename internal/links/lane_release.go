@@ -3,23 +3,17 @@ package links
 import (
 	"context"
 
-	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
 const (
 	incomplete = "not all files of the release have arrived; it is tried again"
 	isCurrent  = "the receiving cluster keeps this release until the next one has arrived"
-	tooMany    = "the release has too many files for a link; only its plain files are sent"
 )
 
 // sendRelease sends the files of a release that the other cluster lacks, and then offers its record again. The first
 // file with a problem holds the release.
 func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
-	if record.entry.Release.GetFiles() > model.MaxAtomicFiles {
-		record.done(tooMany)
-		return nil
-	}
 	query := &messages.LinkQuery{Of: messages.LinkQuery_RELEASE, Paths: []string{record.entry.Path}}
 	for more := true; more; more = query.After != "" {
 		page, err := l.from.query(ctx, query)
@@ -38,7 +32,7 @@ func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
 		}
 		query.After = page.Next
 	}
-	verdicts, err := l.to.offer(ctx, []*messages.LinkEntry{record.entry})
+	verdicts, err := l.offer(ctx, []*messages.LinkEntry{record.entry})
 	if err == nil && !record.decided(messages.LinkVerdict(verdicts[0])) {
 		record.done(incomplete)
 	}
@@ -47,7 +41,7 @@ func (l *lane) sendRelease(ctx context.Context, record *transfer) error {
 
 // sendReleaseFiles returns the outcome of each file. The files are in no queue, so nothing is acknowledged.
 func (l *lane) sendReleaseFiles(ctx context.Context, entries []*messages.LinkEntry) (all []*transfer, _ error) {
-	verdicts, err := l.to.offer(ctx, entries)
+	verdicts, err := l.offer(ctx, entries)
 	if err != nil {
 		return nil, err
 	}

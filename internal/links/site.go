@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -104,20 +105,28 @@ func checkPieces(ref *messages.LinkRef, pieces ...*messages.LinkPiece) error {
 	return nil
 }
 
+// A call makes steps of an activation for about this long, so that it ends before it times out.
+const stepsFor = 2 * time.Second
+
 // changeInSteps applies a change. If the catalog's budget does not cover all entries, it sends the rest again.
 func (s *Service) changeInSteps(ctx context.Context, change *messages.ChangeLink) (*messages.CommandResult, error) {
 	var verdicts []byte
-	for {
+	for began := s.cfg.Env.Now(); ; {
 		result, err := s.cfg.Cluster.ChangeLink(ctx, change)
-		if err != nil || change.GetOffer() == nil && change.GetEnqueue() == nil {
-			return result, err
+		if err != nil {
+			return nil, err
 		}
-		verdicts = append(verdicts, result.GetVerdicts()...)
-		if result.GetId() == 0 {
+		left, unfinished := int(result.GetId()), result.GetUnfinished() != ""
+		if unfinished && s.cfg.Env.Now().Sub(began) < stepsFor {
+			left = max(left, 1)
+		} else if verdicts = append(verdicts, result.GetVerdicts()...); unfinished || left == 0 {
 			return &messages.CommandResult{Version: result.GetVersion(), Verdicts: verdicts}, nil
 		}
 		change = proto.CloneOf(change)
-		rest := cmp.Or(change.GetOffer(), change.GetEnqueue())
-		rest.Entries = rest.Entries[len(rest.Entries)-int(result.Id):]
+		if rest := cmp.Or(change.GetOffer(), change.GetEnqueue()); rest != nil {
+			rest.Entries = rest.Entries[len(rest.Entries)-left:]
+		} else if rest := change.GetAck(); rest != nil {
+			rest.Acks = rest.Acks[len(rest.Acks)-left:]
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -75,6 +76,8 @@ func (c *oneLink) List(_ context.Context, m *messages.List) (*messages.ListReply
 
 // sequential runs concurrent calls one after the other.
 type sequential struct{ Env }
+
+func (sequential) Now() time.Time { return time.Time{} }
 
 func (sequential) Go(f func()) func() { return f }
 
@@ -244,7 +247,7 @@ func (*twoAtATime) ChangeLink(_ context.Context, change *messages.ChangeLink) (*
 }
 
 func TestChange_SendsAgainWhatTheBudgetDidNotCover(t *testing.T) {
-	s, all := &Service{cfg: Config{Cluster: &twoAtATime{}}}, &messages.LinkEntries{}
+	s, all := &Service{cfg: Config{Env: sequential{}, Cluster: &twoAtATime{}}}, &messages.LinkEntries{}
 	for _, name := range "abcde" {
 		all.Entries = append(all.Entries, &messages.LinkEntry{Path: "/m/" + string(name)})
 	}

@@ -134,20 +134,23 @@ func (s *session) repair(ctx context.Context, walk *messages.LinkWalk, paths []s
 		}
 	}
 	for i, entries := range found {
-		if err := s.ends[i].enqueue(ctx, entries); err != nil {
+		if err := s.enqueue(ctx, s.ends[i], entries); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// enqueue queues the paths that a walk has found. A command has at most one record of a release.
-func (e *end) enqueue(ctx context.Context, entries []*messages.LinkEntry) error {
+// enqueue queues the paths that a walk has found. The record of a release is alone in its command.
+func (s *session) enqueue(ctx context.Context, e *end, entries []*messages.LinkEntry) error {
 	for len(entries) > 0 {
-		n := 1 + slices.IndexFunc(entries, func(in *messages.LinkEntry) bool { return model.InReleasesDir(in.Path) })
-		n = cmp.Or(n, len(entries))
+		n := slices.IndexFunc(entries, func(in *messages.LinkEntry) bool { return model.InReleasesDir(in.Path) })
+		if n < 0 {
+			n = len(entries)
+		}
+		n = max(n, 1)
 		enqueue := &messages.ChangeLink_Enqueue{Enqueue: &messages.LinkEntries{Entries: entries[:n]}}
-		if err := e.change(ctx, &messages.ChangeLink{Kind: enqueue}); err != nil {
+		if _, err := s.complete(ctx, e, &messages.ChangeLink{Kind: enqueue}); err != nil {
 			return err
 		}
 		entries = entries[n:]

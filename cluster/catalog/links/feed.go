@@ -32,11 +32,6 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	if len(c.Links) == 0 {
 		return c.ApplyLocal(e)
 	}
-	if m := e.Cmd.GetChangeRelease(); m != nil {
-		if e.Linked = c.overlapsLink(m.Tenant, m.Directory) || c.overlapsLink(m.Tenant, m.From); !e.Linked {
-			return c.ApplyLocal(e)
-		}
-	}
 	move := e.Cmd.GetMoveDirectory()
 	if move != nil {
 		e.Linked = c.overlapsLink(move.Tenant, move.From) || c.overlapsLink(move.Tenant, move.To)
@@ -47,36 +42,42 @@ func (c *State) DispatchLinked(e core.Entry) *messages.CommandResult {
 	var before []*messages.LinkEntry
 	tenant, paths := c.pathsOf(e.Cmd, file)
 	listing := c.Work() // a rename lists its directory again
-	unit := c.beforeReleaseChange(e.Cmd.GetChangeRelease())
 	for _, path := range paths {
 		switch l := c.LinkOver(tenant, path); {
 		case l == nil:
 		case move != nil && !c.Affords(listing):
 			return releases.TooLargeToRename(move)
-		case link.Writable(l.Row) && unit.carries(path):
-			unit.replaced = append(unit.replaced, c.linkEntry(l, path).Stamp)
-		case link.Writable(l.Row):
-			before = append(before, c.linkEntry(l, path))
-		case l.Row.Terms.Role.Switching:
-			return refusal.New("link_switching", "link", l.Row.Scope.Name)
+		case !link.Writable(l.Row):
+			return l.readOnly()
+		case e.Cmd.GetChangeRelease().GetAction() == messages.ChangeRelease_DELETE:
+			return c.deleteLinkedRelease(e, l, e.Cmd.GetChangeRelease())
 		default:
-			return refusal.New("link_target", "link", l.Row.Scope.Name)
+			before = append(before, c.linkEntry(l, path))
 		}
 	}
 	res := c.ApplyLocal(e)
 	if move != nil && res.GetCode() != "" {
 		return res
 	}
-	if unit != nil && res.GetCode() == "" {
-		c.noteReleaseChange(e, unit, res)
-	}
 	for _, old := range before {
-		if row := c.FileAt(namespace.FileKey(tenant, old.Path)); row.GetVersion() != old.Row.GetVersion() ||
-			!proto.Equal(row, old.Row) {
-			c.noteChange(e, c.LinkOver(tenant, old.Path), old, row, keepsContent(e.Cmd, file, old.Row))
-		}
+		c.noteIfChanged(e, c.LinkOver(tenant, old.Path), old, keepsContent(e.Cmd, file, old.Row))
 	}
 	return res
+}
+
+// readOnly returns the refusal of a client's change in a link that is not writable.
+func (l *End) readOnly() *messages.CommandResult {
+	if l.Row.Terms.Role.Switching {
+		return refusal.New("link_switching", "link", l.Row.Scope.Name)
+	}
+	return refusal.New("link_target", "link", l.Row.Scope.Name)
+}
+
+func (c *State) noteIfChanged(e core.Entry, l *End, old *messages.LinkEntry, sameBytes bool) {
+	row := c.FileAt(namespace.FileKey(l.Row.Scope.Tenant, old.Path))
+	if row.GetVersion() != old.Row.GetVersion() || !proto.Equal(row, old.Row) {
+		c.noteChange(e, l, old, row, sameBytes)
+	}
 }
 
 // pathsOf returns the paths whose current file a command may change. The target of a move comes first, so that it is
@@ -87,8 +88,14 @@ func (c *State) pathsOf(cmd *messages.Command, file *messages.FileAttributes) (t
 		return k.DeleteFile.GetTenant(), []string{k.DeleteFile.GetPath()}
 	case *messages.Command_MoveFile:
 		return k.MoveFile.GetTenant(), []string{k.MoveFile.GetTo(), k.MoveFile.GetFrom()}
-	case *messages.Command_ChangeRelease, *messages.Command_MoveDirectory:
-		return c.releasePaths(cmd)
+	case *messages.Command_MoveDirectory:
+		return k.MoveDirectory.GetTenant(), c.renamedPaths(k.MoveDirectory)
+	case *messages.Command_ChangeRelease: // activations call the Linker, and leases belong to one cluster
+		if m := k.ChangeRelease; release.CheckChange(m) == nil && (m.Action == messages.ChangeRelease_DELETE ||
+			m.Action == messages.ChangeRelease_SET_KEEP || m.Action == messages.ChangeRelease_STAGE) {
+			return m.Tenant, []string{m.Directory}
+		}
+		return "", nil
 	case *messages.Command_ChangeVersion:
 		tenant, path := k.ChangeVersion.GetTenant(), k.ChangeVersion.GetPath()
 		if k.ChangeVersion.GetAction() == messages.ChangeVersion_ROLL_BACK {
@@ -127,8 +134,17 @@ func (c *State) noteChange(e core.Entry, l *End, old *messages.LinkEntry, row *m
 		row.LinkStamp = old.Row.GetLinkStamp()
 	}
 	stamp := link.Next(l.Row, old.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-	if old.Stamp != nil && (e.ByRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())) {
-		// another tier, other tags or an expiry must not undo a write
+	// Another tier, other tags or an expiry must not undo a write or an activation.
+	minor := e.ByRule || link.SameVersion(old.Row, row.GetLinkStamp(), row.GetModifiedUnixMs())
+	switch coming := c.comingStamp(l, old); {
+	case coming != nil && (minor || sameBytes || row.VersionID() == old.Row.VersionID()):
+		if old.Stamp != nil {
+			c.stampPath(e, l, old.Path, row, old.Stamp)
+		}
+		return
+	case coming != nil:
+		stamp = link.NextAfter(l.Row, old.Stamp, coming, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+	case minor && old.Stamp != nil:
 		stamp.Epoch, stamp.TimeUs = old.Stamp.Epoch, old.Stamp.TimeUs+1
 	}
 	c.stampPath(e, l, old.Path, row, stamp)
@@ -191,6 +207,11 @@ func (c *State) stampPath(e core.Entry, l *End, path string, row *messages.FileR
 // noteStamp sets or removes the tombstone of a path that has a new stamp.
 func (c *State) noteStamp(l *End, path string, stamp *messages.LinkStamp, deleted bool) {
 	c.arrived(l, path, stamp)
+	a := c.ActivationOver(l.Row.Scope.Tenant, path)
+	if a.GetKind() == messages.ActivationRow_LINKED && !releases.Committed(a) { // its checks may have passed the path
+		a.Replaced = link.Greatest(a.Replaced, stamp)
+		c.StoreActivation(a)
+	}
 	if deleted {
 		c.SetRow(l.tombstoneKey(path), &messages.FileRow{LinkStamp: stamp, AgesFromMs: c.Clock.RunningMs})
 	} else {
@@ -218,45 +239,16 @@ func (c *State) linkEntry(l *End, path string) *messages.LinkEntry {
 	return state
 }
 
-// releasePaths is pathsOf for the commands of releases and for the rename of a directory. The first path is the
-// directory itself, which has no row. Written paths come before deleted ones.
-func (c *State) releasePaths(cmd *messages.Command) (tenant string, paths []string) {
-	add := func(from string, most int, to ...string) {
-		found, _ := c.AtomicContent(tenant, from, most)
-		for _, dir := range to {
-			for _, f := range slices.Concat(found.Files, found.Markers) {
-				paths = append(paths, dir+f.Path)
-			}
+// renamedPaths is pathsOf for the rename of a directory. Written paths come before deleted ones.
+func (c *State) renamedPaths(move *messages.MoveDirectory) (paths []string) {
+	if release.CheckMove(move) != nil {
+		return nil
+	}
+	found, _ := c.AtomicContent(move.Tenant, move.From, model.MaxAtomicFiles)
+	for _, dir := range []string{move.To, move.From} {
+		for _, f := range slices.Concat(found.Files, found.Markers) {
+			paths = append(paths, dir+f.Path)
 		}
 	}
-	if move := cmd.GetMoveDirectory(); move != nil {
-		if tenant = move.Tenant; release.CheckMove(move) == nil {
-			add(move.From, model.MaxAtomicFiles, move.To, move.From)
-		}
-		return tenant, paths
-	}
-	m := cmd.GetChangeRelease()
-	if release.CheckChange(m) != nil {
-		return "", nil
-	}
-	tenant, paths = m.Tenant, []string{m.Directory}
-	switch m.Action {
-	case messages.ChangeRelease_LEASE, messages.ChangeRelease_END_LEASE, messages.ChangeRelease_DISCARD:
-		return "", nil // they belong to one cluster
-	case messages.ChangeRelease_PUBLISH:
-		if m.From != "" {
-			add(m.From, model.MaxAtomicFiles, m.Directory, m.From)
-			add(m.Directory, releases.MaxReplacedFiles, m.Directory)
-		}
-	case messages.ChangeRelease_ACTIVATE:
-		if r := c.FindRelease(tenant, m.Directory, m.Name); r != nil {
-			add(release.FilesDir(r.Directory, r.Id), model.MaxAtomicFiles, m.Directory)
-			add(m.Directory, releases.MaxReplacedFiles, m.Directory)
-		}
-	}
-	seen := make(map[string]bool, len(paths))
-	return tenant, slices.DeleteFunc(paths, func(path string) (again bool) {
-		again, seen[path] = seen[path], true
-		return again
-	})
+	return paths
 }

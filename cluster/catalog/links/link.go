@@ -110,6 +110,9 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 	c.Touch(l)
 	switch k := change.Kind.(type) {
 	case *messages.ChangeLink_Remove:
+		if busy := c.CheckIdle(l.Row.Scope.Tenant, l.Row.Scope.Prefixes...); busy != nil {
+			return busy // its remaining steps need the stamps
+		}
 		c.removeLink(l)
 		c.RecordEvent(e, messages.EventRow_LINK_REMOVED, &core.Event{Subject: l.Row.Scope.Name})
 	case *messages.ChangeLink_Merge:
@@ -170,6 +173,9 @@ func (c *State) createLink(e core.Entry, asked *messages.LinkRow) *messages.Comm
 	})
 	left, _ := c.Seek(table.IDKey(table.PrefixLinked, scope.Id))
 	busy := c.CheckIdle(scope.Tenant, scope.Prefixes...)
+	if busy == nil && old != nil {
+		busy = c.CheckIdle(old.Row.Scope.Tenant, old.Row.Scope.Prefixes...)
+	}
 	switch {
 	case old != nil && proto.Equal(old.Row.Scope, scope):
 		return &messages.CommandResult{Version: e.Index}
@@ -274,7 +280,8 @@ func (c *State) VerifyQueues(problem func(format string, args ...any)) {
 			if l.misdated(p) {
 				want.MisdatedFiles++
 			}
-			if named, _ := c.Value(l.queueKey(p)); named != path || c.linkEntry(l, path).Stamp == nil {
+			if named, _ := c.Value(l.queueKey(p)); named != path ||
+				c.linkEntry(l, path).Stamp == nil && !c.unfinishedRecord(l, path) {
 				problem("the pending path %q of link %s is in no queue, or has no stamp", path, l.Row.Scope.Name)
 			}
 		})

@@ -2,12 +2,13 @@ package links
 
 import (
 	"cmp"
-	"strconv"
+	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
-	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/link"
 	"tiercel/cluster/model"
 	"tiercel/cluster/release"
@@ -104,25 +105,29 @@ func (c *State) dropAllIncomplete(l *End) {
 	}
 }
 
-// limitIncomplete notes that a file of a release was stored. After every model.MaxAtomicFiles of them it counts the
-// files of incomplete releases, and removes them all if they exceed link.MaxIncompleteFiles.
-func (c *State) limitIncomplete(l *End) {
-	key, tenant := l.root()+"n", l.Row.Scope.Tenant
-	value, _ := c.Value(key)
-	if uncounted, _ := strconv.Atoi(value); uncounted+1 < model.MaxAtomicFiles {
-		c.Set(key, strconv.Itoa(uncounted+1))
-		return
+// ReleasePage adds the directories in which a release is arriving to the directories with releases. It reads the link
+// rows, because a view has not cached them.
+func (c *State) ReleasePage(m *messages.List) *messages.ListReply {
+	reply := c.State.ReleasePage(m)
+	if m.Of != messages.List_RELEASE_DIRECTORIES {
+		return reply
 	}
-	c.Remove(key)
-	files := 0
-	for _, stored := range c.KeysBelow(l.incompleteKey("")) {
-		if place, _ := release.Parse(stored); !c.Exists(releases.IDKey(tenant, place.Directory, place.Key)) {
-			c.Ascend(namespace.FileKey(tenant, stored), func(string, string) bool { files++; return true })
+	dirs, prefix := reply.Prefixes, release.Below(m.Prefix)
+	for _, name := range c.KeysBelow(table.PrefixLink) {
+		l := &End{Row: &messages.LinkRow{}}
+		if c.Get(table.PrefixLink+name, l.Row) && l.Row.Scope.Tenant == m.Tenant {
+			c.Ascend(l.incompleteKey(prefix), func(rest, _ string) bool {
+				if place, _ := release.Parse(prefix + rest); strings.HasPrefix(place.Directory, m.Prefix) {
+					dirs = append(dirs, place.Directory)
+				}
+				return !c.Exhausted()
+			})
 		}
 	}
-	if files > link.MaxIncompleteFiles {
-		c.dropAllIncomplete(l)
-	}
+	slices.Sort(dirs)
+	dirs = slices.Compact(dirs)
+	reply.Prefixes = dirs[:min(len(dirs), int(min(cmp.Or(m.Limit, model.MaxListLimit), model.MaxListLimit)))]
+	return reply
 }
 
 // ArrivesOverLink reports whether a link waits for the files of a release.

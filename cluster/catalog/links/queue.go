@@ -71,12 +71,17 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 	if records > 1 { // each reads all files of its release
 		return refusal.BadField("entries")
 	}
+	// All files of a release lead to its record. Rewriting one row for each of them would slow down the index.
+	queuedSince := map[string]int64{}
 	for i, f := range found {
 		if i > 0 && c.Exhausted() {
 			return &messages.CommandResult{Version: e.Index, Id: uint64(len(found) - i)}
 		}
 		if place, _ := release.Parse(f.Path); place.Kind == release.KindFile {
 			continue // it travels with its record
+		}
+		if res := c.stampReleasesOver(e, l, f.Path); res != nil {
+			return stillBusy(e, res.Unfinished, len(found)-i)
 		}
 		state := c.foundState(e, l, f.Path)
 		if state.Evicted {
@@ -95,9 +100,23 @@ func (c *State) enqueueFound(e core.Entry, l *End, found []*messages.LinkEntry) 
 				c.stampPath(e, l, state.Path, state.Row, stamp)
 			}
 		}
-		c.enqueueCopy(l, state.Path, state.ContentBytes(), max(f.Pending.GetSinceUnixMs(), 0))
+		since := max(f.Pending.GetSinceUnixMs(), 0)
+		if earlier, queued := queuedSince[state.Path]; !queued || since < earlier {
+			queuedSince[state.Path] = since
+			c.enqueueCopy(l, state.Path, state.ContentBytes(), since)
+		}
 	}
 	return &messages.CommandResult{Version: e.Index}
+}
+
+// stillBusy is the result of a command whose last entries must be sent again. unfinished is empty if they wait for the
+// activation of another command.
+func stillBusy(e core.Entry, unfinished string, entries int) *messages.CommandResult {
+	res := &messages.CommandResult{Version: e.Index, Verdicts: []byte{byte(messages.LinkVerdict_LINK_BUSY)}}
+	if unfinished != "" {
+		res.Unfinished, res.Id = unfinished, uint64(entries)
+	}
+	return res
 }
 
 // enqueueCopy queues a stamped path for a walk. bytes is the size of its content.
@@ -107,7 +126,7 @@ func (c *State) enqueueCopy(l *End, path string, bytes uint64, since int64) {
 		p = &messages.LinkPending{Queue: messages.LinkQueue_LINK_COPY, SinceUnixMs: since, Bytes: bytes}
 	}
 	l.Row.Changes++
-	p.SinceUnixMs, p.Change = min(p.SinceUnixMs, since), l.Row.Changes
+	p.SinceUnixMs, p.Change, p.Cursor = min(p.SinceUnixMs, since), l.Row.Changes, ""
 	c.enqueue(l, path, p)
 }
 
@@ -120,14 +139,16 @@ func (c *State) applyAcks(e core.Entry, l *End, acks *messages.LinkAcks) *messag
 			return refusal.BadField("acks")
 		}
 	}
-	for _, ack := range acks.GetAcks() {
+	for i, ack := range acks.GetAcks() {
 		p := c.dequeue(l, ack.GetPath())
 		switch {
 		case p == nil:
 			continue
 		case ack.Sent && p.Change == ack.Change:
-			c.queueLocks(e, l, ack.Path)
-			c.queueWithdrawn(l, ack.Path, p.SinceUnixMs)
+			if id := c.queueAfterRelease(e, l, ack.Path, p); id != "" {
+				c.enqueue(l, ack.Path, p)
+				return stillBusy(e, id, len(acks.Acks)-i)
+			}
 			continue
 		case ack.Sent:
 			if p.SinceUnixMs = max(p.SinceUnixMs, acks.ReadUnixMs); l.misdated(p) {

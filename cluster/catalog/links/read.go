@@ -94,6 +94,12 @@ func (c *State) readQueue(l *End, q *messages.LinkQuery, page *messages.LinkPage
 		if q.Queue == messages.LinkQueue_LINK_DELETED && max(state.Pending.Change, l.Row.DeletionsAfter) > writing {
 			return
 		}
+		if c.unfinishedRecord(l, path) {
+			continue
+		}
+		if !state.Present() && state.Stamp.GetPublished() { // a floor travels only with its release
+			state.Stamp = cmp.Or(c.deletedEntry(l, path).Stamp, state.Stamp)
+		}
 		if from := state.Pending.MovedFrom; from != "" {
 			state.MovedStamp = c.FileAt(l.tombstoneKey(from)).GetLinkStamp()
 		}

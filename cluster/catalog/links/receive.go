@@ -144,9 +144,9 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 				break
 			}
 			deleted = deleted || stored
-			verdict = c.receiveDeletedRelease(e, l, in)
+			verdict, res.Unfinished = c.receiveDeletedRelease(e, l, in)
 		case place.Kind == release.KindName:
-			verdict = c.receiveRecord(e, l, in, len(entries) == 1)
+			verdict, res.Unfinished = c.receiveRecord(e, l, in, len(entries) == 1)
 		default:
 			verdict = c.applyOffered(e, l, in, moved[i])
 		}
@@ -154,6 +154,9 @@ func (c *State) applyOffer(e core.Entry, l *End, entries []*messages.LinkEntry) 
 		if verdict != messages.LinkVerdict_LINK_DONE && in.Present() && place.Kind != release.KindFile {
 			c.noteMissing(l, in, len(entries) == 1)
 		}
+	}
+	if len(entries) > 1 || res.Id > 0 {
+		res.Unfinished = "" // the driver offers that entry again, alone
 	}
 	c.checkReleaseRoom(l, entries, res.Verdicts)
 	return res

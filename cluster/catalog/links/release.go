@@ -1,7 +1,6 @@
 package links
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -58,117 +57,45 @@ func parentsOf(path string) (dirs []string) {
 	return dirs
 }
 
-// releaseChange is a client's command for a release in a linked directory.
-type releaseChange struct {
-	l        *End
-	dir      string
-	action   messages.ChangeRelease_Action
-	record   *messages.LinkEntry // before the command
-	current  bool                // it was the current release
-	replaced []*messages.LinkStamp
+// deleteLinkedRelease applies a client's deletion of a release, and queues it.
+func (c *State) deleteLinkedRelease(e core.Entry, l *End, m *messages.ChangeRelease) *messages.CommandResult {
+	r := c.FindRelease(m.Tenant, m.Directory, m.Name)
+	old := c.linkEntry(l, release.NamePath(m.Directory, r.GetName()))
+	res := c.ApplyLocal(e)
+	if res.GetCode() == "" {
+		c.noteDeletedRelease(e, l, old.Path, old.Stamp, r.GetCurrent())
+	}
+	return res
 }
 
-// beforeReleaseChange reads the state that a command may change. It returns nil unless that is a linked release.
-func (c *State) beforeReleaseChange(m *messages.ChangeRelease) *releaseChange {
-	if m == nil || m.Action > messages.ChangeRelease_SET_KEEP || release.CheckChange(m) != nil {
-		return nil
-	}
-	l, r := c.LinkOver(m.Tenant, m.Directory), c.FindRelease(m.Tenant, m.Directory, m.Name)
+// NoteEditedRecord implements releases.Linker. As with tags, the change must not undo an activation.
+func (c *State) NoteEditedRecord(e core.Entry, tenant string, r *messages.Release) {
+	l := c.LinkOver(tenant, r.Directory)
 	if l == nil {
-		return nil
+		return
 	}
-	return &releaseChange{
-		l: l, dir: m.Directory, action: m.Action, current: r.GetCurrent(),
-		record: c.linkEntry(l, release.NamePath(m.Directory, cmp.Or(r.GetName(), m.Name))),
-	}
-}
-
-// carries reports whether the change of a path travels with the release. change may be nil.
-func (change *releaseChange) carries(path string) bool {
-	return change != nil && strings.HasPrefix(path, change.dir) && !release.IsMarker(path)
-}
-
-// noteReleaseChange stamps and queues what a successful command has done.
-func (c *State) noteReleaseChange(e core.Entry, change *releaseChange, res *messages.CommandResult) {
-	l, old := change.l, change.record
-	switch row := c.RecordRow(l.Row.Scope.Tenant, old.Path); {
-	case res.Created || change.action == messages.ChangeRelease_ACTIVATE:
-		c.noteActivation(e, change, res.Release)
-	case row == nil:
-		c.noteDeletedRelease(e, l, old.Path, old.Stamp, change.current)
-	case old.Stamp != nil && row.Version == e.Index: // as with tags, this must not undo an activation
+	if old := c.linkEntry(l, release.NamePath(r.Directory, r.Name)); old.Stamp != nil {
 		stamp := link.Next(l.Row, old.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
 		stamp.Epoch, stamp.TimeUs, stamp.Activation = old.Stamp.Epoch, old.Stamp.TimeUs+1, old.Stamp.Activation
 		c.queueRecord(e, l, old.Path, stamp)
 	}
 }
 
-// noteActivation gives one stamp to a release's record and to its directory. Only the record is queued, with the age of
-// the oldest unsent change that the release replaces.
-func (c *State) noteActivation(e core.Entry, change *releaseChange, r *messages.Release) {
-	l, dir := change.l, change.dir
-	files := c.stampReleaseFiles(l, r)
-	floor, _ := c.floorOver(l, dir)
-	replaced := append(change.replaced, floor, change.record.Stamp)
-	for _, below := range c.KeysBelow(l.floorKey(dir)) {
-		replaced = append(replaced, c.floorAt(l, dir+below))
-	}
-	for _, f := range files {
-		replaced = append(replaced, c.linkEntry(l, dir+f.Path).Stamp)
-	}
-	var unsent []*messages.LinkPending
-	for _, path := range c.KeysBelow(l.PendingKey(dir)) {
-		if change.carries(dir + path) {
-			replaced, unsent = append(replaced, c.linkEntry(l, dir+path).Stamp), append(unsent, c.dequeue(l, dir+path))
+// nameContent stamps a file of a release with a name for its content. Rows that share their records get the same name,
+// by which the other cluster shares them, too.
+func (c *State) nameContent(l *End, stored string, row *messages.FileRow) {
+	name := row.LinkStamp.GetContent()
+	if name == 0 {
+		place := row.Manifest
+		for _, x := range row.Extents {
+			place = table.Scramble(place ^ xxhash.Sum64String(storage.RecordAt(x).Key("")))
 		}
+		name = 1 | xxhash.Sum64(fmt.Append(nil, c.ClusterRow.ClusterId, c.ClusterRow.Generation, place))
 	}
-	activation := link.Activation(l.Row, replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-	c.stampDirectory(l, dir, files, activation)
-	stamp := link.Plain(activation)
-	stamp.Activation = activation
-	c.queueRecord(e, l, change.record.Path, stamp, unsent...)
-}
-
-// stampDirectory makes an activation the floor of a directory, and the stamp of the plain files that it has taken from
-// these files of the release.
-func (c *State) stampDirectory(l *End, dir string, files []*messages.ListedFile, activation *messages.LinkStamp) {
-	c.SetRow(l.floorKey(dir), activation)
-	for _, f := range files {
-		key := namespace.FileKey(l.Row.Scope.Tenant, dir+f.Path)
-		row := c.FileAt(key)
-		row.LinkStamp = proto.CloneOf(activation)
-		row.LinkStamp.Content = f.Row.LinkStamp.GetContent()
-		c.SetRow(key, row)
-		c.Remove(l.tombstoneKey(dir + f.Path))
-		c.dequeue(l, dir+f.Path)
+	if stamp := link.ReleaseFileStamp(l.Row.Scope.Id, name); !proto.Equal(stamp, row.LinkStamp) {
+		row.LinkStamp = stamp
+		c.SetRow(namespace.FileKey(l.Row.Scope.Tenant, stored), row)
 	}
-	for _, path := range c.KeysBelow(l.missingKey(dir)) {
-		if !release.IsMarker(dir + path) {
-			c.arrived(l, dir+path, activation)
-		}
-	}
-}
-
-// stampReleaseFiles names the content of a release's files, and returns them. Rows that share their records get the
-// same name, by which the other cluster shares them, too.
-func (c *State) stampReleaseFiles(l *End, r *messages.Release) []*messages.ListedFile {
-	scope, stored := l.Row.Scope, release.FilesDir(r.Directory, r.Id)
-	content, _ := c.ContentOf(scope.Tenant, stored, model.MaxAtomicFiles)
-	for _, f := range content.Files {
-		name := f.Row.LinkStamp.GetContent()
-		if name == 0 {
-			place := f.Row.Manifest
-			for _, x := range f.Row.Extents {
-				place = table.Scramble(place ^ xxhash.Sum64String(storage.RecordAt(x).Key("")))
-			}
-			name = 1 | xxhash.Sum64(fmt.Append(nil, c.ClusterRow.ClusterId, c.ClusterRow.Generation, place))
-		}
-		if stamp := link.ReleaseFileStamp(scope.Id, name); !proto.Equal(stamp, f.Row.LinkStamp) {
-			f.Row.LinkStamp = stamp
-			c.SetRow(namespace.FileKey(scope.Tenant, stored+f.Path), f.Row)
-		}
-	}
-	return content.Files
 }
 
 // noteDeletedRelease queues the deletion of a release. The files of a current one stay as plain files, which a walk
@@ -192,15 +119,13 @@ func (c *State) requestWalk(l *End) {
 }
 
 // queueRecord stamps and queues the record of a release, or its deletion.
-func (c *State) queueRecord(
-	e core.Entry, l *End, path string, stamp *messages.LinkStamp, unsent ...*messages.LinkPending,
-) {
+func (c *State) queueRecord(e core.Entry, l *End, path string, stamp *messages.LinkStamp) {
 	r := c.stampRecord(l, path, stamp)
 	p := c.newPending(e, l, r.GetSizeBytes())
 	if r == nil {
 		p.Queue = messages.LinkQueue_LINK_DELETED
 	}
-	c.enqueueAfter(l, path, p, append(unsent, c.dequeue(l, path)))
+	c.enqueueAfter(l, path, p, []*messages.LinkPending{c.dequeue(l, path)})
 }
 
 // stampRecord is stampPath for the address of a release. It returns the release, or nil if it is deleted.

@@ -24,7 +24,8 @@ func (c *State) wantsReleaseFile(l *End, in, local *messages.LinkEntry) bool {
 		c.Dropping(l.Row.Scope.Tenant, place.Directory, place.Key) {
 		return false
 	}
-	if c.Exists(releases.IDKey(l.Row.Scope.Tenant, place.Directory, place.Key)) {
+	if c.Exists(releases.IDKey(l.Row.Scope.Tenant, place.Directory, place.Key)) ||
+		c.Activation(l.Row.Scope.Tenant, place.Directory).GetRelease().GetId() == place.Key {
 		return local.Lost && link.HasContent(local.Row, in)
 	}
 	return local.Lost || !link.HasContent(local.Row, in)
@@ -60,7 +61,6 @@ func (c *State) applyOfferedReleaseFile(e core.Entry, l *End, in *messages.LinkE
 		row := c.SharedCopy(e, same)
 		row.LinkStamp, row.ModifiedUnixMs = in.Stamp, in.Row.ModifiedUnixMs
 		c.AddVersion(e, tenant, in.Path, local.Row, row)
-		c.limitIncomplete(l)
 		return messages.LinkVerdict_LINK_DONE
 	}
 	local.Stamp = in.Stamp // a repair is no conflict
@@ -79,9 +79,7 @@ func (c *State) receiveReleaseFile(e core.Entry, file *messages.FileAttributes) 
 	}
 	res := &messages.CommandResult{Version: e.Index}
 	if c.wantsReleaseFile(l, in, c.linkEntry(l, file.Path)) {
-		if res = c.ApplyLocal(e); res.GetCode() == "" {
-			c.limitIncomplete(l)
-		}
+		res = c.ApplyLocal(e)
 	}
 	if res.GetCode() == "" {
 		c.EndMultipart(l.Row.Scope.Tenant, arriving(file.Path))

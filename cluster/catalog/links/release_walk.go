@@ -1,7 +1,6 @@
 package links
 
 import (
-	"math"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -23,47 +22,44 @@ func (c *State) carrierOf(l *End, state *messages.LinkEntry) string {
 	}
 	floor, dir := c.floorOver(l, state.Path)
 	name := c.CurrentName(l.Row.Scope.Tenant, dir)
+	if a := c.Activation(l.Row.Scope.Tenant, dir); releases.Committed(a) && a.Stamp != nil {
+		name = a.Release.Name
+	}
 	if link.Compare(floor, state.Stamp) != 0 || name == "" {
 		return ""
 	}
 	return release.NamePath(dir, name)
 }
 
-// queueLocks queues the locked plain files of a release that has been sent, because a release carries no locks. It does
-// nothing for other paths.
-func (c *State) queueLocks(e core.Entry, l *End, path string) {
-	place, isRecord := release.Parse(path)
-	tenant := l.Row.Scope.Tenant
-	if !isRecord || len(c.Versioning[tenant]) == 0 || c.CurrentName(tenant, place.Directory) != place.Key {
-		return
-	}
-	plain, _ := c.ContentOf(tenant, place.Directory, releases.MaxReplacedFiles)
-	for _, f := range plain.Files {
-		if f.Row.Lock == nil {
-			continue
-		}
-		if state := c.linkEntry(l, place.Directory+f.Path); c.carrierOf(l, state) == path {
-			c.noteChange(e, l, state, f.Row, true)
-		}
-	}
-}
-
-// queueWithdrawn queues the deletions of the plain files of a current release that has been sent. A restored receiver
-// lacks their tombstones, so the release has created them again. It does nothing for other paths.
-func (c *State) queueWithdrawn(l *End, path string, since int64) {
+// queueAfterRelease queues what must follow a current release that has been sent: its locked plain files, because a
+// release carries no locks, and the deletions of its plain files, because a restored receiver has created them again.
+// It does nothing for other paths. If it pauses, it sets p.Cursor and returns the id of the release.
+func (c *State) queueAfterRelease(e core.Entry, l *End, path string, p *messages.LinkPending) (unfinished string) {
 	place, isRecord := release.Parse(path)
 	tenant, dir := l.Row.Scope.Tenant, place.Directory
-	if !isRecord || c.CurrentName(tenant, dir) != place.Key || !c.Has(l.tombstoneKey(dir)) {
-		return
+	if !isRecord || c.CurrentName(tenant, dir) != place.Key ||
+		len(c.Versioning[tenant]) == 0 && !c.Has(l.tombstoneKey(dir)) {
+		return ""
 	}
-	r := c.FindRelease(tenant, dir, place.Key)
-	stored, _ := c.ContentOf(tenant, release.FilesDir(dir, r.Id), model.MaxAtomicFiles)
-	for _, f := range stored.Files {
-		path := dir + f.Path
-		if c.Exists(l.tombstoneKey(path)) && c.pendingAt(l, path) == nil && !c.linkEntry(l, path).Stamp.GetPublished() {
-			c.enqueueCopy(l, path, 0, since)
+	id := c.FindRelease(tenant, dir, place.Key).Id
+	for more := true; more; more = p.Cursor != "" {
+		files, next := c.Page(tenant, release.FilesDir(dir, id), p.Cursor)
+		for _, f := range files {
+			switch state := c.linkEntry(l, dir+f.Path); {
+			case state.Row.GetLock() != nil && c.carrierOf(l, state) == path:
+				c.noteChange(e, l, state, state.Row, true)
+			case state.Row != nil || state.Stamp == nil || state.Stamp.Published || state.Evicted || state.Lost:
+			case c.pendingAt(l, state.Path) == nil:
+				c.enqueueCopy(l, state.Path, 0, p.SinceUnixMs)
+			}
+			if c.StepDone() {
+				p.Cursor = f.Path + "\x00"
+				return id
+			}
 		}
+		p.Cursor = next
 	}
+	return ""
 }
 
 // inCurrentRelease reports whether sending a current release again would create a path.
@@ -79,20 +75,10 @@ func (c *State) inCurrentRelease(l *End, path string) bool {
 // foundState returns the state to queue for a path on which a walk found a difference: that of the path itself, or of
 // the release that carries it.
 func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntry {
-	dirs := parentsOf(path)
-	place, isRecord := release.Parse(path)
-	if isRecord {
-		dirs = []string{place.Directory}
-	}
-	for _, dir := range dirs {
-		c.stampCurrentRelease(e, l, dir)
-	}
 	state := c.linkEntry(l, path)
 	switch carrier := c.carrierOf(l, state); {
 	case carrier != "":
 		return c.linkEntry(l, carrier)
-	case state.Release != nil:
-		c.stampReleaseFiles(l, c.FindRelease(l.Row.Scope.Tenant, place.Directory, place.Key))
 	case state.Stamp.GetPublished(): // its release is gone
 		state.Stamp = link.Plain(state.Stamp)
 		c.stampPath(e, l, path, state.Row, state.Stamp)
@@ -100,52 +86,57 @@ func (c *State) foundState(e core.Entry, l *End, path string) *messages.LinkEntr
 	return state
 }
 
-// stampCurrentRelease gives stamps to a directory whose current release is older than the link, if it is one. The paths
-// that have changed since the activation get a greater stamp, and are queued as plain changes.
-func (c *State) stampCurrentRelease(e core.Entry, l *End, dir string) {
-	tenant := l.Row.Scope.Tenant
-	r := c.FindRelease(tenant, dir, model.LatestRelease)
-	if r == nil || model.CheckReleaseDirectory(dir) != nil || c.LinkOver(tenant, dir) != l ||
-		c.Exists(l.floorKey(dir)) || r.Files > model.MaxAtomicFiles {
-		return
+// stampReleasesOver stamps the release whose record a walk has found, or the current releases above a plain file that
+// are older than the link. It returns nil once that is done, and no activation is changing the path.
+func (c *State) stampReleasesOver(e core.Entry, l *End, path string) *messages.CommandResult {
+	tenant, dirs, ref := l.Row.Scope.Tenant, parentsOf(path), ""
+	if place, isRecord := release.Parse(path); isRecord {
+		path, dirs, ref = place.Directory, []string{place.Directory}, place.Key
 	}
-	activation := &messages.LinkStamp{
-		Link: l.Row.Scope.Id, Origin: c.linkOrigin(), Published: true,
-		TimeUs: link.Micros(c.DirRow(tenant, dir).SinceUnixMs),
+	waits := func(a *activation, res *messages.CommandResult) bool {
+		if a.Release.Directory == path && a.Release.Name == ref {
+			ref = "" // this activation stamps its files
+		}
+		return res.Code != "" || res.Unfinished != ""
 	}
-	var same []*messages.ListedFile
-	var changed []string
-	for _, f := range c.stampReleaseFiles(l, r) {
-		switch state := c.linkEntry(l, dir+f.Path); {
-		case state.Stamp != nil:
-		case state.Row == nil:
-			changed = append(changed, state.Path)
-		case releases.SameFile(state.Row, f.Row):
-			same = append(same, f)
+	if a := c.ActivationOver(tenant, path); a.GetKind() == messages.ActivationRow_FOUND {
+		if res := c.ContinueActivation(e, a); waits(a, res) {
+			return res
+		}
+	} else if a != nil {
+		return c.CheckIdle(tenant, a.Request.Directory)
+	}
+	for _, dir := range dirs {
+		if c.CurrentName(tenant, dir) == "" || c.LinkOver(tenant, dir) != l || c.Exists(l.floorKey(dir)) {
+			continue
+		}
+		a := foundRelease(l, c.FindRelease(tenant, dir, model.LatestRelease))
+		a.Stamp = &messages.LinkStamp{
+			Link: l.Row.Scope.Id, Origin: c.linkOrigin(), Published: true,
+			TimeUs: link.Micros(c.DirRow(tenant, dir).SinceUnixMs),
+		}
+		res := c.StartActivation(e, a)
+		if res.Code == "" {
+			c.SetRow(l.floorKey(dir), a.Stamp)
+		}
+		if waits(a, res) {
+			return res
 		}
 	}
-	c.stampDirectory(l, dir, same, activation)
-	plain, _ := c.ContentOf(tenant, dir, math.MaxInt)
-	for _, f := range plain.Files {
-		if f.Row.LinkStamp.GetLink() != l.Row.Scope.Id {
-			changed = append(changed, dir+f.Path)
+	if ref != "" && c.FindRelease(tenant, path, ref) != nil {
+		a := foundRelease(l, c.FindRelease(tenant, path, ref))
+		if res := c.StartActivation(e, a); waits(a, res) {
+			return res
 		}
 	}
-	for _, path := range changed {
-		later := link.Plain(activation)
-		later.TimeUs++
-		row := c.FileAt(namespace.FileKey(tenant, path))
-		c.stampPath(e, l, path, row, later)
-		c.enqueueCopy(l, path, row.GetSizeBytes(), 0)
-	}
-	record := c.linkEntry(l, release.NamePath(dir, r.Name))
-	stamp := link.Plain(activation)
-	if record.Stamp != nil {
-		stamp = link.Next(l.Row, record.Stamp, c.linkOrigin(), e.Cmd.ProposedUnixMs)
-	}
-	stamp.Activation = activation
-	c.stampRecord(l, record.Path, stamp)
-	c.enqueueCopy(l, record.Path, r.SizeBytes, 0)
+	return nil
+}
+
+// foundRelease returns the activation that stamps a release. It needs no checks, because it adds no file.
+func foundRelease(l *End, r *messages.Release) *activation {
+	a := newActivation(l, messages.ActivationRow_FOUND, r)
+	a.Pass = messages.ActivationRow_WRITE
+	return a
 }
 
 // nextLinkedRecord returns the first path of a release's record in a scope that is at least from, or "".

@@ -121,7 +121,7 @@ var refusals = map[Reason]refusal{
 		"the current release is '{current}' (empty: there is none), which if_current excludes"},
 	model.ReasonTooManyFiles: {model.CodeTooLarge,
 		"{directory} has more than {limit} files, or too much metadata for one change; split the directory. " +
-			"Renames and linked directories have a lower limit than other releases"},
+			"Renames have a lower limit than releases"},
 	"no_link": {model.CodeNotFound,
 		"this cluster has no such link; 'tiercel link ls' lists its links"},
 	"link_exists": {model.CodeConflict,

@@ -3,13 +3,13 @@ package releases
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
 	"tiercel/cluster/catalog/table"
-	"tiercel/cluster/model"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
@@ -30,8 +30,8 @@ type activation = messages.ActivationRow
 
 func rowName(tenant, dir string) string { return tenant + "\x00" + dir }
 
-// stepDone reports whether an entry has done its share of a long series.
-func (c *State) stepDone() bool {
+// StepDone reports whether an entry has done its share of a long series.
+func (c *State) StepDone() bool {
 	w := c.Work()
 	return w.Rows >= table.BudgetRows/stepsPerBudget || w.Bytes >= table.BudgetBytes/stepsPerBudget
 }
@@ -40,6 +40,24 @@ func (c *State) stepDone() bool {
 func (c *State) Activation(tenant, dir string) *messages.ActivationRow {
 	return table.Activations.Get(c, rowName(tenant, dir))
 }
+
+// ActivationOver returns the unfinished activation whose directory contains a path, or nil.
+func (c *State) ActivationOver(tenant, path string) *messages.ActivationRow {
+	for _, a := range c.activationsOf(tenant) {
+		if strings.HasPrefix(path, a.Request.Directory) {
+			return a
+		}
+	}
+	return nil
+}
+
+// StoreActivation stores the row of an unfinished activation.
+func (c *State) StoreActivation(a *activation) {
+	table.Activations.Put(c, rowName(a.Request.Tenant, a.Request.Directory), a)
+}
+
+// Committed reports whether an activation, which may be nil, has begun its visible changes. It can no longer fail.
+func Committed(a *activation) bool { return a.GetPass() >= messages.ActivationRow_CLEAR }
 
 func (c *State) activationsOf(tenant string) (all []*activation) {
 	table.Activations.Scan(c, rowName(tenant, ""), "", func(_ string, a *activation) bool {
@@ -67,7 +85,7 @@ func busy(a *activation) *messages.CommandResult {
 
 // sourceOf returns the directory that has the files of an activation when it begins.
 func sourceOf(a *activation) string {
-	if a.Request.Action == messages.ChangeRelease_ACTIVATE {
+	if a.Request.Action != messages.ChangeRelease_PUBLISH {
 		return storeOf(a)
 	}
 	return cmp.Or(a.Request.From, a.Request.Directory)
@@ -79,8 +97,7 @@ func storeOf(a *activation) string { return release.FilesDir(a.Release.Directory
 func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.CommandResult {
 	request, publishes := release.Continued(m, ""), m.Action == messages.ChangeRelease_PUBLISH
 	if a := c.Activation(m.Tenant, m.Directory); proto.Equal(a.GetRequest(), request) {
-		a.DueMs = c.Clock.RunningMs + abandonedAfterMs
-		return c.step(e, a)
+		return c.ContinueActivation(e, a)
 	}
 	known := c.FindRelease(m.Tenant, m.Directory, m.Name)
 	switch {
@@ -90,33 +107,33 @@ func (c *State) activate(e core.Entry, m *messages.ChangeRelease) *messages.Comm
 	case !publishes: // beginning again could undo a newer release
 		return refusal.New("activation_ended", "release", m.Name)
 	}
-	a := &activation{Request: request, Release: known, Began: e.Index, DueMs: c.Clock.RunningMs + abandonedAfterMs}
+	a := &activation{Request: request, Release: known}
+	if refused := c.Linker.AdmitActivation(a); refused != nil {
+		return refused
+	}
 	if res := c.begin(e, a); res != nil {
 		return res
 	}
+	return c.StartActivation(e, a)
+}
+
+// StartActivation runs a new activation as far as the budget allows.
+func (c *State) StartActivation(e core.Entry, a *activation) *messages.CommandResult {
+	m := a.Request
 	if refused := c.CheckIdle(m.Tenant, m.Directory, sourceOf(a)); refused != nil {
 		return refused
 	}
 	if all := c.activationsOf(m.Tenant); len(all) >= maxActivations {
 		return busy(all[0])
 	}
-	if e.Linked {
-		return c.runAtOnce(e, a)
-	}
+	a.Began, a.DueMs = e.Index, c.Clock.RunningMs+abandonedAfterMs
 	return c.save(e, a, c.run(e, a, c.Exhausted))
 }
 
-// runAtOnce completes an activation in this entry, or rejects it. A link stamps a whole directory in one entry.
-func (c *State) runAtOnce(e core.Entry, a *activation) *messages.CommandResult {
-	m := a.Request
-	_, source := c.AtomicContent(m.Tenant, sourceOf(a), model.MaxAtomicFiles)
-	_, target := c.AtomicContent(m.Tenant, m.Directory, MaxReplacedFiles)
-	if refused := cmp.Or(source, target); refused != nil {
-		return refused
-	}
-	limit := c.Work().Bytes + 4*model.MaxAtomicFiles*atomicRowBytes // manifests are read, too
-	res := c.run(e, a, func() bool { return a.Pass < messages.ActivationRow_COPY && c.Work().Bytes > limit })
-	return cmp.Or(res, tooLarge(cmp.Or(m.From, m.Directory), model.MaxAtomicFiles))
+// ContinueActivation makes one step for the command that waits for the result.
+func (c *State) ContinueActivation(e core.Entry, a *activation) *messages.CommandResult {
+	a.DueMs = c.Clock.RunningMs + abandonedAfterMs
+	return c.step(e, a)
 }
 
 // step continues a stored activation. The tenant's dropped files go first, so failed activations cannot pile up rows.
@@ -125,19 +142,19 @@ func (c *State) step(e core.Entry, a *activation) *messages.CommandResult {
 	if c.NoRoom && a.Pass == messages.ActivationRow_COPY { // later passes are visible, and must finish
 		return c.save(e, a, refusal.New("no_room"))
 	}
-	return c.save(e, a, c.run(e, a, c.stepDone))
+	return c.save(e, a, c.run(e, a, c.StepDone))
 }
 
 // run advances an activation until it has a result, or until pause reports true. In that case it returns nil.
 func (c *State) run(e core.Entry, a *activation, pause func() bool) *messages.CommandResult {
 	for !pause() && c.Halted == nil {
 		p := c.passOf(e, a, pause)
-		files, next := c.Page(a.Request.Tenant, p.dir, a.Cursor)
+		files, next := c.pageOf(a, p)
 		for _, f := range files {
-			if release.IsMarker(p.dir+f.Path) && a.Pass != messages.ActivationRow_CLEAR {
+			if release.IsMarker(p.Dir+f.Path) && a.Pass != messages.ActivationRow_CLEAR {
 				continue
 			}
-			if refused := p.visit(f); refused != nil {
+			if refused := p.Visit(f); refused != nil {
 				return refused
 			}
 			if a.Chunk > 0 {
@@ -160,20 +177,24 @@ func (c *State) run(e core.Entry, a *activation, pause func() bool) *messages.Co
 
 // save stores an activation that has no result yet, or removes one that has. It returns the result of the command.
 func (c *State) save(e core.Entry, a *activation, res *messages.CommandResult) *messages.CommandResult {
-	tenant, dir := a.Request.Tenant, a.Request.Directory
+	tenant := a.Request.Tenant
 	if res == nil {
 		c.SealStaging(tenant, a.Request.From)
-		table.Activations.Put(c, rowName(tenant, dir), a)
+		c.StoreActivation(a)
 		return &messages.CommandResult{Version: e.Index, Unfinished: a.Release.Id}
 	}
+	c.removeActivation(a)
 	if res.Code != "" && a.Pass == messages.ActivationRow_COPY {
 		c.DropReleaseFiles(tenant, a.Release)
 	}
-	if table.Activations.Delete(c, rowName(tenant, dir)) {
+	return res
+}
+
+func (c *State) removeActivation(a *activation) {
+	if tenant, dir := a.Request.Tenant, a.Request.Directory; table.Activations.Delete(c, rowName(tenant, dir)) {
 		c.ReopenStaging(tenant, a.Request.From) // unless it has ended
 		c.Planner.Schedule(DirKey(tenant, dir)) // keep_releases has waited
 	}
-	return res
 }
 
 // NextActivation returns the activation that Expire continues next, or nil. It may not be due yet.

@@ -45,11 +45,16 @@ func (c *State) checkFile(
 	if a.Chunk > 0 {
 		return nil
 	}
-	addNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, c.planFile(a, f)))
+	if p := c.planFile(a, f); c.Linker.PlanPath(a, &p) {
+		AddNeeded(a, c.ChargeToWrite(m.Tenant, m.Directory, p))
+	}
+	if a.Arrived != nil {
+		release.AddFile(a.Arrived, f)
+	}
 	if publishes {
 		release.AddFile(a.Release, f)
 		a.Uncopied += versionHash(f)
-		addNeeded(a, quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1})
+		AddNeeded(a, quota.Usage{Bytes: quota.ChargeSharedMeta(f.Row.Meta), Files: 1})
 	}
 	if m.From != "" {
 		a.NeededFiles += c.RowsToRemove(m.Tenant, path, f.Row)
@@ -65,7 +70,8 @@ func sourceChanged(a *activation) *messages.CommandResult {
 	return refusal.New("directory_changed", "directory", sourceOf(a))
 }
 
-func addNeeded(a *activation, more quota.Usage) {
+// AddNeeded raises what an activation needs of the quota.
+func AddNeeded(a *activation, more quota.Usage) {
 	a.NeededBytes, a.NeededFiles = a.NeededBytes+more.Bytes, a.NeededFiles+more.Files
 }
 
@@ -98,10 +104,13 @@ func (c *State) unavailable(x *messages.Extent) bool {
 	return copies.Stranded || copies.Lost && len(v.Lost) == 0 || c.ExtentUnreadable(x)
 }
 
-func (c *State) endCheck(e core.Entry, a *activation) *messages.CommandResult {
+func (c *State) endCheck(a *activation) *messages.CommandResult {
 	m := a.Request
-	a.Pass, a.Chunk = messages.ActivationRow_COUNT, 0
-	if m.Action == messages.ChangeRelease_ACTIVATE {
+	a.Pass, a.Chunk = messages.ActivationRow_SURVEY, 0
+	if a.Arrived != nil && !release.Intact(a.Release, a.Arrived) {
+		return sourceChanged(a)
+	}
+	if m.Action != messages.ChangeRelease_PUBLISH {
 		return nil
 	}
 	if a.Release.Files == 0 {
@@ -113,9 +122,6 @@ func (c *State) endCheck(e core.Entry, a *activation) *messages.CommandResult {
 	a.NeededFiles += 2 // the record and the id row
 	if !c.Exists(DirKey(m.Tenant, m.Directory)) {
 		a.NeededFiles++
-	}
-	if m.From == "" {
-		return c.endCount(e, a)
 	}
 	return nil
 }
@@ -129,25 +135,30 @@ func checkCount(m *messages.ChangeRelease, r *messages.Release) *messages.Comman
 }
 
 // countFile accounts for a plain file that will be deleted.
-func (c *State) countFile(_ core.Entry, a *activation, f *messages.ListedFile) {
-	if m := a.Request; !c.Exists(namespace.FileKey(m.Tenant, sourceOf(a)+f.Path)) {
-		a.NeededFiles += c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
+func (c *State) countFile(e core.Entry, a *activation, f *messages.ListedFile) {
+	if m := a.Request; !c.Exists(namespace.FileKey(m.Tenant, sourceOf(a)+f.Path)) &&
+		c.Linker.PlanPath(a, &PlannedFile{Path: f.Path, Plain: f.Row}) {
+		rows := c.RowsToRemove(m.Tenant, m.Directory+f.Path, f.Row)
+		if a.Kind == messages.ActivationRow_RECEIVED && c.mayPause(e, a) {
+			rows = max(rows, 0) // they are freed after the new ones were added
+		}
+		a.NeededFiles += rows
 	}
 }
 
 // endCount checks the quota. From now on, CheckQuota keeps what the activation needs from other writes.
 func (c *State) endCount(e core.Entry, a *activation) *messages.CommandResult {
-	if c.mayPause(e, a) {
+	if a.Kind != messages.ActivationRow_RECEIVED && c.mayPause(e, a) {
 		a.NeededFiles = max(a.NeededFiles, c.peakRows(a))
 	}
 	more := quota.Usage{Bytes: a.NeededBytes, Files: a.NeededFiles}
 	if refused := c.CheckQuota(a.Request.Tenant, more); refused != nil {
 		return refused
 	}
-	a.Pass = messages.ActivationRow_COPY
-	if a.Request.Action == messages.ChangeRelease_ACTIVATE {
-		a.Pass = messages.ActivationRow_WRITE
+	if a.Request.Action != messages.ChangeRelease_PUBLISH {
+		return c.commit(e, a)
 	}
+	a.Pass = messages.ActivationRow_COPY
 	return nil
 }
 
@@ -155,8 +166,8 @@ func (c *State) endCount(e core.Entry, a *activation) *messages.CommandResult {
 func (c *State) mayPause(e core.Entry, a *activation) bool {
 	const changesPerCheck = 20 // a generous ratio of their work
 	w := c.Work()
-	return !e.Linked &&
-		(e.Index != a.Began || changesPerCheck*w.Rows > table.BudgetRows || changesPerCheck*w.Bytes > table.BudgetBytes)
+	return e.Index != a.Began || changesPerCheck*w.Rows > table.BudgetRows ||
+		changesPerCheck*w.Bytes > table.BudgetBytes
 }
 
 // peakRows returns how many rows an activation may add before it removes those that the release lacks.
@@ -202,6 +213,7 @@ func (c *State) endCompare(e core.Entry, a *activation) *messages.CommandResult 
 	}
 	known.Staged = found.Staged // so that a retry of this command succeeds, too
 	c.StoreRecord(e, m.Tenant, known)
+	c.Linker.NoteEditedRecord(e, m.Tenant, known)
 	a.Pass, a.Chunk = messages.ActivationRow_CLEAR, 0
 	return nil
 }

@@ -2,7 +2,6 @@ package releases
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 
@@ -18,8 +17,6 @@ import (
 )
 
 const (
-	// MaxReplacedFiles limits the content that a release replaces in a linked directory.
-	MaxReplacedFiles = 2 * model.MaxAtomicFiles
 	// atomicRowBytes is the average size of key and row that a change in one entry may have at its limit of files.
 	atomicRowBytes = 640
 	// A step reads its last page again, so a page must be much smaller than a step.
@@ -45,17 +42,10 @@ func (c *State) Page(tenant, dir, from string) (files []*messages.ListedFile, ne
 // Content is all pages of a directory.
 type Content struct{ Files, Markers []*messages.ListedFile }
 
-// ContentOf reads a directory. It refuses one with more than `most` files, or as many S3 directory markers.
-func (c *State) ContentOf(tenant, dir string, most int) (Content, *messages.CommandResult) {
-	return c.contentWithin(tenant, dir, most, math.MaxInt)
-}
-
-// AtomicContent is ContentOf for a directory that one entry is to change. It also limits the bytes of the rows.
-func (c *State) AtomicContent(tenant, dir string, most int) (Content, *messages.CommandResult) {
-	return c.contentWithin(tenant, dir, most, c.Work().Bytes+most*atomicRowBytes)
-}
-
-func (c *State) contentWithin(tenant, dir string, most, workBytes int) (found Content, _ *messages.CommandResult) {
+// AtomicContent reads a directory that one entry is to change. It refuses one with more than `most` files, or as many
+// S3 directory markers. It also limits the bytes of the rows.
+func (c *State) AtomicContent(tenant, dir string, most int) (found Content, _ *messages.CommandResult) {
+	workBytes := c.Work().Bytes + most*atomicRowBytes
 	for from, more := "", true; more; more = from != "" {
 		var files []*messages.ListedFile
 		files, from = c.Page(tenant, dir, from)
@@ -77,7 +67,7 @@ func tooLarge(dir string, limit int) *messages.CommandResult {
 	return refusal.New(model.ReasonTooManyFiles, "directory", dir, "limit", strconv.Itoa(limit))
 }
 
-// PlannedFile is a file of a release, and the plain file at its path, which may be nil.
+// PlannedFile is a file of a release, and the plain file at its path. One of them may be nil.
 type PlannedFile struct {
 	Path       string // relative
 	Row, Plain *messages.FileRow
@@ -110,8 +100,12 @@ func sameRecords(a, b *messages.FileRow) bool {
 		})
 }
 
-// WritePlain makes a plain file equal to a stored file of a release, as the write of a client would.
+// WritePlain makes a plain file equal to a stored file of a release, or deletes it, as a client would.
 func (c *State) WritePlain(e core.Entry, tenant string, r *messages.Release, f PlannedFile) {
+	if f.Row == nil {
+		c.RemoveFile(e, tenant, r.Directory+f.Path, f.Plain)
+		return
+	}
 	if c.ShareCharge(e, tenant, f.Row) {
 		c.SetRow(namespace.FileKey(tenant, release.FilesDir(r.Directory, r.Id)+f.Path), f.Row)
 	}

@@ -4,14 +4,27 @@ import (
 	"strings"
 
 	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
 // DropReleaseFiles removes the file rows of a release, as far as the budget allows. Expire removes the others.
+// Files that an activation needs stay, unless it is a received one that can still be cancelled.
 func (c *State) DropReleaseFiles(tenant string, r *messages.Release) {
-	c.dropFiles(tenant, release.FilesDir(r.Directory, r.Id), "", c.Exhausted)
+	a := c.Activation(tenant, r.Directory)
+	if a != nil && a.Release.Id == r.Id && a.Request.Action != messages.ChangeRelease_DELETE {
+		if a.Kind != messages.ActivationRow_RECEIVED || Committed(a) {
+			return
+		}
+		c.removeActivation(a)
+	}
+	if stored := release.FilesDir(r.Directory, r.Id); !c.Exhausted() {
+		c.dropFiles(tenant, stored, "", c.Exhausted)
+	} else if c.Has(namespace.FileKey(tenant, stored)) {
+		table.DroppedReleases.Put(c, rowName(tenant, stored), &messages.DroppedReleaseRow{})
+	}
 }
 
 // Dropping reports whether files of a release are still being removed.
@@ -28,7 +41,7 @@ func (c *State) continueDrop(e core.Entry, prefix string) {
 	})
 	if tenant, stored, found := strings.Cut(name, "\x00"); found {
 		c.NoteRemoval(e, tenant)
-		c.dropFiles(tenant, stored, cursor, c.stepDone)
+		c.dropFiles(tenant, stored, cursor, c.StepDone)
 	}
 }
 

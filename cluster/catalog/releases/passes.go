@@ -7,6 +7,7 @@ import (
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/namespace"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/catalog/table"
 	"tiercel/cluster/model"
 	"tiercel/cluster/quota"
 	"tiercel/cluster/release"
@@ -20,41 +21,90 @@ import (
 //	publish in place  CHECK         COPY
 //	activate          CHECK  COUNT               WRITE  PRUNE
 //	repeat            COMPARE             CLEAR
+//	received          CHECK  COUNT               WRITE  PRUNE
+//	found by a walk                              WRITE  PRUNE
+//
+// A link adds SURVEY, RESCUE and FORGET. It also needs WRITE and PRUNE after a publish in place, to stamp the files.
 //
 // Only a staging area is sealed. If CHECK and COPY find the same versions, the source had exactly these files between
 // the two. Otherwise the activation fails. From CLEAR on it cannot fail.
 
-// pass visits the files of a directory. visit returns nil or a refusal. If it leaves ActivationRow.chunk positive, the
-// next entry visits the file again.
-type pass struct {
-	dir   string
-	visit func(*messages.ListedFile) *messages.CommandResult
+// Pass visits the files of a directory, or none if Dir is empty. Visit returns nil or a refusal. If it leaves
+// ActivationRow.chunk positive, the next entry visits the file again.
+type Pass struct {
+	Dir   string
+	Keys  string // if not empty, it visits the keys with this prefix instead, as files without a row
+	Visit func(*messages.ListedFile) *messages.CommandResult
 }
 
-func (c *State) passOf(e core.Entry, a *activation, pause func() bool) pass {
-	over := func(dir string, visit func(core.Entry, *activation, *messages.ListedFile)) pass {
-		return pass{dir, func(f *messages.ListedFile) *messages.CommandResult { visit(e, a, f); return nil }}
+func (c *State) pageOf(a *activation, p Pass) (files []*messages.ListedFile, next string) {
+	switch {
+	case p.Dir == "":
+		return nil, ""
+	case p.Keys == "":
+		return c.Page(a.Request.Tenant, p.Dir, a.Cursor)
+	}
+	end, _ := table.Successor(p.Keys)
+	c.AscendRange(p.Keys+a.Cursor, end, func(key, _ string) bool {
+		files, next = []*messages.ListedFile{{Path: key[len(p.Keys):]}}, key[len(p.Keys):]+"\x00"
+		return false
+	})
+	return files, next
+}
+
+// InPlace reports whether an activation takes the plain files as they are.
+func InPlace(a *activation) bool {
+	return a.Kind == messages.ActivationRow_FOUND || sourceOf(a) == a.Request.Directory
+}
+
+// skipsPass reports whether an activation has nothing to do in its pass.
+func skipsPass(a *activation) bool {
+	recordOnly := a.Kind == messages.ActivationRow_RECEIVED && a.Stamp == nil
+	switch a.Pass {
+	case messages.ActivationRow_COUNT:
+		return recordOnly || InPlace(a)
+	case messages.ActivationRow_WRITE:
+		return recordOnly
+	case messages.ActivationRow_PRUNE:
+		return a.Kind != messages.ActivationRow_UNLINKED && a.Stamp == nil
+	}
+	return false
+}
+
+func (c *State) passOf(e core.Entry, a *activation, pause func() bool) Pass {
+	over := func(dir string, visit func(core.Entry, *activation, *messages.ListedFile)) Pass {
+		return Pass{Dir: dir, Visit: func(f *messages.ListedFile) *messages.CommandResult {
+			visit(e, a, f)
+			return nil
+		}}
+	}
+	if skipsPass(a) {
+		return Pass{}
 	}
 	switch a.Pass {
 	case messages.ActivationRow_CHECK:
 		tiers := tier.NewTable(c.ClusterRow.Tiers)
-		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult {
+		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
 			return c.checkFile(a, f, tiers.For(a.Request.Directory+f.Path), pause)
 		}}
 	case messages.ActivationRow_COMPARE:
-		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult {
+		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
 			return c.compareFile(a, f, pause)
 		}}
 	case messages.ActivationRow_COUNT:
 		return over(a.Request.Directory, c.countFile)
 	case messages.ActivationRow_COPY:
-		return pass{sourceOf(a), func(f *messages.ListedFile) *messages.CommandResult { return c.copyFile(e, a, f) }}
+		return Pass{Dir: sourceOf(a), Visit: func(f *messages.ListedFile) *messages.CommandResult {
+			return c.copyFile(e, a, f)
+		}}
 	case messages.ActivationRow_CLEAR:
 		return over(a.Request.From, c.clearFile)
 	case messages.ActivationRow_WRITE:
 		return over(storeOf(a), c.writeFile)
+	case messages.ActivationRow_PRUNE:
+		return over(a.Request.Directory, c.pruneFile)
 	}
-	return over(a.Request.Directory, c.pruneFile)
+	return c.Linker.LinkPass(e, a)
 }
 
 // begin prepares a new activation, whose release is the stored one of its name, or nil. It returns a result if no pass
@@ -98,7 +148,7 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 	m := a.Request
 	switch a.Pass {
 	case messages.ActivationRow_CHECK:
-		return c.endCheck(e, a)
+		return c.endCheck(a)
 	case messages.ActivationRow_COMPARE:
 		return c.endCompare(e, a)
 	case messages.ActivationRow_COUNT:
@@ -107,20 +157,33 @@ func (c *State) endPass(e core.Entry, a *activation) *messages.CommandResult {
 		if area := model.StagingOf(m.From); a.Uncopied != 0 || area != "" && c.Staging(m.Tenant, area) == nil {
 			return sourceChanged(a)
 		}
-		if m.From == "" {
-			return c.finish(e, a)
-		}
-		a.Pass = messages.ActivationRow_CLEAR
+		return c.commit(e, a)
 	case messages.ActivationRow_CLEAR:
 		c.EndStaging(e, m.Tenant, m.From)
 		if a.Repeats != "" {
 			return &messages.CommandResult{Version: e.Index, Release: c.FindRelease(m.Tenant, m.Directory, m.Name)}
 		}
 		a.Pass = messages.ActivationRow_WRITE
-	case messages.ActivationRow_WRITE:
-		a.Pass = messages.ActivationRow_PRUNE
-	default:
+	case messages.ActivationRow_FORGET:
 		return c.finish(e, a)
+	default:
+		a.Pass++
+	}
+	return nil
+}
+
+// commit ends the passes that can fail.
+func (c *State) commit(e core.Entry, a *activation) *messages.CommandResult {
+	if refused := c.Linker.CommitActivation(e, a); refused != nil {
+		return refused
+	}
+	switch {
+	case a.Request.From != "":
+		a.Pass = messages.ActivationRow_CLEAR
+	case a.Kind == messages.ActivationRow_UNLINKED && InPlace(a):
+		return c.finish(e, a)
+	default:
+		a.Pass = messages.ActivationRow_WRITE
 	}
 	return nil
 }
@@ -145,7 +208,7 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 		c.SetRow(namespace.FileKey(m.Tenant, dir+f.Path), row)
 	}
 	c.AddVersion(e, m.Tenant, storeOf(a)+f.Path, nil, c.SharedCopy(e, row))
-	addNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
+	AddNeeded(a, quota.Usage{Bytes: -quota.ChargeSharedMeta(row.Meta), Files: -1})
 	return nil
 }
 
@@ -153,16 +216,23 @@ func (c *State) copyFile(e core.Entry, a *activation, f *messages.ListedFile) *m
 func (c *State) clearFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	if m := a.Request; f.Row.Version <= a.Began {
 		a.NeededFiles -= c.RowsToRemove(m.Tenant, m.From+f.Path, f.Row)
-		c.RemoveFile(e, m.Tenant, m.From+f.Path, f.Row)
+		c.Linker.ChangePath(e, m.Tenant, m.From+f.Path, func() { c.RemoveFile(e, m.Tenant, m.From+f.Path, f.Row) })
 	}
 }
 
-// writeFile makes a plain file equal to a file of the release, unless it was written after the activation began.
+// writeFile makes a plain file equal to a file of the release.
 func (c *State) writeFile(e core.Entry, a *activation, f *messages.ListedFile) {
 	tenant, p := a.Request.Tenant, c.planFile(a, f)
-	addNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
-	if p.Plain.VersionID() <= a.Began {
-		c.WritePlain(e, tenant, a.Release, p)
+	AddNeeded(a, quota.Usage{}.Minus(c.ChargeToWrite(tenant, a.Request.Directory, p)))
+	c.replace(e, a, p)
+}
+
+// replace gives a path its state in the release, unless it was written after the activation began.
+func (c *State) replace(e core.Entry, a *activation, p PlannedFile) {
+	if m := a.Request; a.Kind != messages.ActivationRow_UNLINKED {
+		c.Linker.ReplacePath(e, a, p)
+	} else if p.Plain.VersionID() <= a.Began {
+		c.Linker.ChangePath(e, m.Tenant, m.Directory+p.Path, func() { c.WritePlain(e, m.Tenant, a.Release, p) })
 	}
 }
 
@@ -171,16 +241,20 @@ func (c *State) planFile(a *activation, f *messages.ListedFile) PlannedFile {
 	return PlannedFile{Path: f.Path, Row: f.Row, Plain: plain, Unchanged: SameFile(plain, f.Row)}
 }
 
-// pruneFile deletes a plain file that the release lacks, unless it was written after the activation began.
+// pruneFile deletes a plain file that the release lacks.
 func (c *State) pruneFile(e core.Entry, a *activation, f *messages.ListedFile) {
-	if f.Row.VersionID() <= a.Began && !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
-		c.RemoveFile(e, a.Request.Tenant, a.Request.Directory+f.Path, f.Row)
+	if !c.Exists(namespace.FileKey(a.Request.Tenant, storeOf(a)+f.Path)) {
+		c.replace(e, a, PlannedFile{Path: f.Path, Plain: f.Row})
 	}
 }
 
 // finish makes the release visible and current.
 func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	tenant, r, created := a.Request.Tenant, a.Release, a.Request.Action == messages.ChangeRelease_PUBLISH
+	if a.Kind == messages.ActivationRow_RECEIVED || a.Kind == messages.ActivationRow_FOUND {
+		c.Linker.FinishActivation(e, a)
+		return &messages.CommandResult{Version: e.Index}
+	}
 	if created {
 		r.CreatedUnixMs, r.Order = e.Cmd.ProposedUnixMs, 1
 		if all := c.Releases(tenant, r.Directory); len(all) > 0 {
@@ -190,6 +264,9 @@ func (c *State) finish(e core.Entry, a *activation) *messages.CommandResult {
 	}
 	c.SetCurrent(e, tenant, r.Directory, r.Name)
 	c.NoteRemoval(e, tenant)
+	if a.Kind == messages.ActivationRow_LINKED {
+		c.Linker.FinishActivation(e, a)
+	}
 	r = c.FindRelease(tenant, r.Directory, r.Name)
 	return &messages.CommandResult{Version: e.Index, Created: created, Release: r}
 }

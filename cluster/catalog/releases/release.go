@@ -28,9 +28,10 @@ func (c *State) ChangeRelease(e core.Entry, m *messages.ChangeRelease) *messages
 		return noRelease(m.Directory, m.Name)
 	}
 	switch a := c.Activation(m.Tenant, m.Directory); {
-	case m.Action == messages.ChangeRelease_SET_KEEP:
+	case m.Action == messages.ChangeRelease_SET_KEEP && a.GetKind() == messages.ActivationRow_UNLINKED:
 		r.Keep = m.Keep
 		c.StoreRecord(e, m.Tenant, r)
+		c.Linker.NoteEditedRecord(e, m.Tenant, r)
 	case a != nil:
 		return busy(a)
 	default:
@@ -51,8 +52,10 @@ func (c *State) checkCurrent(m *messages.ChangeRelease) *messages.CommandResult 
 
 // StoreRecord stores the record and the id row of a release whose files are stored.
 func (c *State) StoreRecord(e core.Entry, tenant string, r *messages.Release) {
-	c.putCounted(tenant, RecordKey(tenant, release.NamePath(r.Directory, r.Name)),
-		&messages.ReleaseRow{Release: release.Record(r), Version: e.Index})
+	address := release.NamePath(r.Directory, r.Name)
+	c.putCounted(tenant, RecordKey(tenant, address), &messages.ReleaseRow{
+		Release: release.Record(r), Version: e.Index, LinkStamp: c.RecordRow(tenant, address).GetLinkStamp(),
+	})
 	c.putCounted(tenant, IDKey(tenant, r.Directory, r.Id),
 		&messages.ReleaseIDRow{Name: r.Name, Leases: c.IDRow(tenant, r.Directory, r.Id).GetLeases()})
 	c.SetCurrent(e, tenant, r.Directory, c.CurrentName(tenant, r.Directory))

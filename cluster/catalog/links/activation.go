@@ -1,0 +1,244 @@
+package links
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"tiercel/cluster/catalog/core"
+	"tiercel/cluster/catalog/namespace"
+	"tiercel/cluster/catalog/releases"
+	"tiercel/cluster/link"
+	"tiercel/cluster/model"
+	"tiercel/cluster/quota"
+	"tiercel/cluster/release"
+	"tiercel/messages"
+)
+
+// This file adds stamps to the passes of an activation (decision 63). The stamp becomes the floor before the first path
+// changes. Each path then gets the greater of its local state and that in the release, so the steps commute with all
+// other changes of plain files. The link, and the records of the directory, cannot change between the steps.
+
+type activation = messages.ActivationRow
+
+func (c *State) linkOf(a *activation) *End { return c.LinkOver(a.Request.Tenant, a.Request.Directory) }
+
+func recordOf(a *activation) string { return release.NamePath(a.Request.Directory, a.Release.Name) }
+
+// newActivation returns an activation that no client has requested.
+func newActivation(l *End, kind messages.ActivationRow_Kind, r *messages.Release) *activation {
+	return &activation{
+		Kind: kind, Release: r, Request: &messages.ChangeRelease{Tenant: l.Row.Scope.Tenant, Directory: r.Directory},
+	}
+}
+
+// AdmitActivation implements releases.Linker.
+func (c *State) AdmitActivation(a *activation) *messages.CommandResult {
+	m := a.Request
+	if c.linkOf(a) != nil {
+		a.Kind = messages.ActivationRow_LINKED
+	} else if m.Action == messages.ChangeRelease_PUBLISH && m.From == "" {
+		return nil
+	}
+	for _, l := range c.Links {
+		for _, dir := range []string{m.Directory, m.From} {
+			if !link.Writable(l.Row) && dir != "" && model.StagingOf(dir) == "" && link.Excluded(dir) == "" &&
+				link.Overlap(l.Row.Scope, &messages.LinkScope{Tenant: m.Tenant, Prefixes: []string{dir}}) {
+				return l.readOnly()
+			}
+		}
+	}
+	return nil
+}
+
+// LinkPass implements releases.Linker.
+func (c *State) LinkPass(e core.Entry, a *activation) releases.Pass {
+	l, dir := c.linkOf(a), a.Request.Directory
+	over := func(dir, keys string, visit func(*messages.ListedFile)) releases.Pass {
+		return releases.Pass{Dir: dir, Keys: keys, Visit: func(f *messages.ListedFile) *messages.CommandResult {
+			visit(f)
+			return nil
+		}}
+	}
+	switch {
+	case a.Pass == messages.ActivationRow_SURVEY && a.Kind == messages.ActivationRow_LINKED:
+		return over(dir, l.floorKey(dir), func(f *messages.ListedFile) {
+			a.Replaced = link.Greatest(a.Replaced, c.floorAt(l, dir+f.Path))
+		})
+	case a.Pass == messages.ActivationRow_SURVEY && a.Loser != "":
+		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
+			releases.AddNeeded(a, quota.Charged(f.Row))
+		})
+	case a.Pass == messages.ActivationRow_RESCUE && a.Loser != "":
+		return over(release.FilesDir(dir, a.Loser), "", func(f *messages.ListedFile) {
+			c.keepLoser(e, a, dir+"@"+a.Release.Name+"/"+f.Path, f.Row)
+		})
+	case a.Pass == messages.ActivationRow_FORGET && a.Stamp != nil:
+		return over(dir, l.missingKey(dir), func(f *messages.ListedFile) { c.arrived(l, dir+f.Path, a.Stamp) })
+	}
+	return releases.Pass{}
+}
+
+func (c *State) keepLoser(e core.Entry, a *activation, path string, row *messages.FileRow) {
+	releases.AddNeeded(a, quota.Usage{}.Minus(quota.Charged(row)))
+	c.keepConflict(e, c.linkOf(a), path, row)
+}
+
+// PlanPath implements releases.Linker.
+func (c *State) PlanPath(a *activation, f *releases.PlannedFile) bool {
+	if a.Kind == messages.ActivationRow_UNLINKED {
+		return true
+	}
+	l := c.linkOf(a)
+	local := c.linkEntry(l, a.Request.Directory+f.Path)
+	if a.Kind == messages.ActivationRow_LINKED {
+		a.Replaced = link.Greatest(a.Replaced, local.Stamp)
+		return true
+	}
+	if !replaces(a, local) {
+		return false
+	}
+	if loses(l, a, *f, local) {
+		releases.AddNeeded(a, quota.Charged(local.Row))
+	}
+	f.Unchanged = f.Unchanged && !local.Lost
+	return true
+}
+
+// replaces reports whether an activation has yet to replace the state of a path, which may be its own floor.
+func replaces(a *activation, local *messages.LinkEntry) bool {
+	return a.Stamp != nil && link.Replaces(link.Plain(a.Stamp), local)
+}
+
+// loses reports whether a received activation must keep a plain file that it replaces.
+func loses(l *End, a *activation, f releases.PlannedFile, local *messages.LinkEntry) bool {
+	return local.Row != nil && !f.Unchanged && !local.Stamp.GetPublished() &&
+		link.MayHaveMissed(l.Row, a.Stamp, local.Stamp)
+}
+
+// CommitActivation implements releases.Linker. It queues a client's record before that can be sent, so the lag, a
+// switch and later deletions wait for it.
+func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandResult {
+	l, dir := c.linkOf(a), a.Request.Directory
+	if a.Kind != messages.ActivationRow_RECEIVED {
+		if refused := c.AdmitActivation(a); refused != nil { // the roles may have changed
+			return refused
+		}
+	}
+	if a.Kind == messages.ActivationRow_LINKED {
+		path := recordOf(a)
+		floor, _ := c.floorOver(l, dir)
+		a.Replaced = append(a.Replaced, floor, c.linkEntry(l, path).Stamp)
+		a.Stamp, a.Replaced = link.Activation(l.Row, a.Replaced, c.linkOrigin(), e.Cmd.ProposedUnixMs), nil
+		c.enqueueAfter(l, path, c.newPending(e, l, a.Release.SizeBytes), []*messages.LinkPending{c.dequeue(l, path)})
+	}
+	if a.Stamp != nil {
+		c.SetRow(l.floorKey(dir), a.Stamp)
+	}
+	return nil
+}
+
+// unfinishedRecord reports whether a path is a queued record that must not be sent yet.
+func (c *State) unfinishedRecord(l *End, path string) bool {
+	place, isRecord := release.Parse(path)
+	if !isRecord {
+		return false
+	}
+	a := c.Activation(l.Row.Scope.Tenant, place.Directory)
+	return a.GetKind() == messages.ActivationRow_LINKED && a.Stamp != nil && recordOf(a) == path
+}
+
+// comingStamp returns the stamp of a committed activation that has not reached a path yet, or nil.
+func (c *State) comingStamp(l *End, state *messages.LinkEntry) *messages.LinkStamp {
+	a := c.ActivationOver(l.Row.Scope.Tenant, state.Path)
+	if !releases.Committed(a) || release.IsMarker(state.Path) || link.Compare(a.Stamp, state.Stamp) <= 0 {
+		return nil
+	}
+	return a.Stamp
+}
+
+// ReplacePath implements releases.Linker.
+func (c *State) ReplacePath(e core.Entry, a *activation, f releases.PlannedFile) {
+	l, tenant, dir := c.linkOf(a), a.Request.Tenant, a.Request.Directory
+	received, local := a.Kind == messages.ActivationRow_RECEIVED, c.linkEntry(l, dir+f.Path)
+	if f.Row != nil && !received {
+		c.nameContent(l, release.FilesDir(dir, a.Release.Id)+f.Path, f.Row)
+	}
+	switch {
+	case !replaces(a, local):
+		return
+	case received:
+		if loses(l, a, f, local) {
+			c.keepLoser(e, a, local.Path, local.Row)
+		}
+		f.Unchanged = f.Unchanged && !local.Lost
+		c.WritePlain(e, tenant, a.Release, f)
+	case !releases.InPlace(a) && f.Plain.VersionID() <= a.Began:
+		c.WritePlain(e, tenant, a.Release, f)
+	case !f.Unchanged:
+		c.keepLaterChange(e, l, a, local)
+		return
+	}
+	if key := namespace.FileKey(tenant, local.Path); f.Row != nil {
+		row := c.FileAt(key)
+		row.LinkStamp = proto.CloneOf(a.Stamp)
+		row.LinkStamp.Content = f.Row.LinkStamp.GetContent()
+		c.SetRow(key, row)
+		c.Remove(l.tombstoneKey(local.Path))
+	}
+	if unsent := c.dequeue(l, local.Path); unsent != nil && a.Kind == messages.ActivationRow_LINKED {
+		c.inheritAge(l, recordOf(a), unsent)
+	}
+}
+
+// inheritAge gives a queued record the age of an unsent change that it replaces, if that is older.
+func (c *State) inheritAge(l *End, path string, unsent *messages.LinkPending) {
+	p := c.pendingAt(l, path)
+	if p != nil && (unsent.SinceUnixMs < p.SinceUnixMs || unsent.FirstChange < p.FirstChange) {
+		c.enqueueAfter(l, path, c.dequeue(l, path), []*messages.LinkPending{unsent})
+	}
+}
+
+// keepLaterChange queues a path that has changed after the release was made, but before the activation had its stamp.
+// The path gets the next stamp after that one.
+func (c *State) keepLaterChange(e core.Entry, l *End, a *activation, local *messages.LinkEntry) {
+	if local.Row == nil {
+		if local = c.deletedEntry(l, local.Path); local.Evicted || local.Lost {
+			c.noteEvicted(e, l, local.Path, a.Stamp)
+			return
+		}
+	}
+	later := link.Next(l.Row, local.Stamp, a.Stamp.Origin, 0)
+	later.Epoch, later.TimeUs = a.Stamp.Epoch, a.Stamp.TimeUs+1
+	c.stampPath(e, l, local.Path, local.Row, later)
+	c.enqueueCopy(l, local.Path, local.Row.GetSizeBytes(), c.pendingAt(l, recordOf(a)).GetSinceUnixMs())
+}
+
+// ChangePath implements releases.Linker. It leaves a path as it is if this cluster has become the target of its link.
+func (c *State) ChangePath(e core.Entry, tenant, path string, change func()) {
+	if l := c.LinkOver(tenant, path); l == nil {
+		change()
+	} else if link.Writable(l.Row) {
+		old := c.linkEntry(l, path)
+		change()
+		c.noteIfChanged(e, l, old, false)
+	}
+}
+
+// FinishActivation implements releases.Linker.
+func (c *State) FinishActivation(e core.Entry, a *activation) {
+	switch l, path := c.linkOf(a), recordOf(a); {
+	case a.Request.Action == messages.ChangeRelease_DELETE:
+		c.applyDeletedRelease(e, l, &messages.LinkEntry{Path: path, Stamp: a.Offered})
+	case a.Kind == messages.ActivationRow_RECEIVED:
+		c.applyRecord(e, l, a)
+	case a.Stamp != nil:
+		stamp, found := link.Plain(a.Stamp), a.Kind == messages.ActivationRow_FOUND
+		if old := c.linkEntry(l, path).Stamp; found && old != nil {
+			stamp = link.Next(l.Row, old, c.linkOrigin(), e.Cmd.ProposedUnixMs)
+		}
+		stamp.Activation = a.Stamp
+		c.stampRecord(l, path, stamp)
+		if found {
+			c.enqueueCopy(l, path, a.Release.SizeBytes, 0)
+		}
+	}
+}
