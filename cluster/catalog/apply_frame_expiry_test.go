@@ -109,6 +109,11 @@ func (f *frame) expireStagings() {
 func (t tree) endStaging(area string) {
 	if area != "" && model.StagingOf(area) == area {
 		t.may(t.key("S/", area), "- state active_ms")
+		for name, row := range rowsBefore[*messages.MultipartRow](t.frame, t.key("U/", "")) {
+			if model.StagingOf(row.Path) == area {
+				t.endUploads(name)
+			}
+		}
 		t.removeBelow(area)
 	}
 }

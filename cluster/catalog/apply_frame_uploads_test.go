@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/lifecycle"
 	"tiercel/cluster/link"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -25,6 +26,11 @@ func (t tree) endUploads(name string) {
 	t.mayBelow(t.key("U/", below), "-")
 	t.mayBelow(t.key("P/", below), "-")
 	t.mayBelow(t.key("E/", below), "+")
+	for upload, row := range rowsBefore[*messages.MultipartRow](t.frame, "U/") {
+		if strings.HasPrefix(upload+"\x00", t.key("", below)) {
+			t.may("T/"+model.StagingOf(row.Path)+"\x00"+upload, "-")
+		}
+	}
 }
 
 func (t tree) removeParts(ref *messages.MultipartRef, parts []*messages.ComposePart) {
@@ -51,6 +57,7 @@ func (t tree) changeMultipart(m *messages.ChangeMultipart) {
 	switch m.Action {
 	case messages.ChangeMultipart_BEGIN:
 		t.may(t.key("U/", uploadName(m.Upload)), "+")
+		t.may(t.key("T/"+model.StagingOf(m.File.Path)+"\x00", uploadName(m.Upload)), "+")
 		t.renewStaging(m.File.Path)
 	case messages.ChangeMultipart_ABORT:
 		t.endUploads(uploadName(m.Upload))

@@ -118,17 +118,25 @@ func TestStaging_EndsWithItsBucket(t *testing.T) {
 	assert.Zero(t, r.usedBytes())
 }
 
-func TestStaging_RejectsThePartsOfAnUploadOnceItHasEnded(t *testing.T) {
+func TestStaging_EndsItsUploads(t *testing.T) {
 	r := newRig(t)
-	area := r.staging(llm)
+	r.mustDo(changeBucket("m", &messages.BucketRow{}, nil))
+	area, other := r.staging(llm), r.staging("/m2/")
+	r.mustDo(beginUpload(partOf("other", ""), other+"w"))
+	before := r.usedBytes()
 	r.mustDo(beginUpload(partOf("u", ""), area+"w"))
 	part := r.part("1", 1)
-	r.mustDo(discard(area))
+	r.mustDo(changeBucket("m", nil, nil)) // leaves the removal to Expire
 	for _, cmd := range []*messages.Command{
 		r.putPart(partOf("u", "2"), 1), compose(file(area+"w", 10), part), beginUpload(partOf("v", ""), area+"w"),
 	} {
 		r.refusesFor(model.ReasonStagingEnded, cmd)
 	}
+	r.pass(time.Second)
+	assert.Equal(t, before, r.usedBytes())
+	assert.Equal(t, 1, r.ix.count(table.PrefixMultipart))
+	r.mustDo(discard(other))
+	assert.Zero(t, r.ix.count(table.PrefixMultipart)+r.ix.count(table.PrefixStagedUpload))
 }
 
 func TestStaging_CompactionDoesNotChangeItsIdleTime(t *testing.T) {

@@ -36,6 +36,8 @@ func (a *audit) row(key, value string) {
 		a.manifestRow(key, rest, value)
 	case table.PrefixMultipart:
 		a.multipartRow(key, rest, value)
+	case table.PrefixStagedUpload:
+		a.stagedUpload(key, rest)
 	case table.PrefixPart:
 		a.partRow(key, rest, value)
 	case table.PrefixBucket:

@@ -22,9 +22,22 @@ func (a *audit) multipartRow(key, name, value string) {
 	if row.Parts != sum.Parts || row.SizeBytes != sum.SizeBytes || row.ChargedBytes != sum.ChargedBytes {
 		a.problem("upload %q does not have the sums of its parts, %v", key, sum)
 	}
+	if staged := uploads.StagedKey(name, row); staged != "" && !a.c.state.Exists(staged) {
+		a.problem("upload %q is not listed under its staging area", key)
+	}
 	a.planned(key, expiry.Deadlines(a.c.state.UploadPlan(name)))
 	if s := row.Assembly; s.GetExtents() > 0 {
 		a.owners(s.Manifest, s.Extents, s.SizeBytes, 1)
+	}
+}
+
+// stagedUpload checks that an upload into a staging area has not outlived the area.
+func (a *audit) stagedUpload(key, rest string) {
+	area, name, _ := strings.Cut(rest, "\x00")
+	tenant, _ := namespace.ParseMultipart(name)
+	if uploads.StagedKey(name, table.Multiparts.Get(&a.c.state, name)) != key ||
+		table.Stagings.Get(&a.c.state, namespace.StagingName(tenant, area)) == nil {
+		a.problem("row %q lacks its upload or its staging area", key)
 	}
 }
 

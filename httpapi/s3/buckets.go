@@ -171,7 +171,7 @@ func (r *request) deleteBucket() error {
 		}
 		return s3err.New(http.StatusConflict, "BucketNotEmpty", "%s", text).With("BucketName", r.bucket)
 	}
-	if err := r.checkNoReleases(); err != nil {
+	if err := cmp.Or(r.checkNoReleases(), r.checkNoStaging()); err != nil {
 		return err
 	}
 	for _, rule := range slices.Backward(rules) {
@@ -201,4 +201,16 @@ func (r *request) checkNoReleases() error {
 	}
 	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
 		"%s has releases; delete them with 'tiercel release rm'.", page.Prefixes[0]).With("BucketName", r.bucket)
+}
+
+// checkNoStaging rejects the deletion of a bucket with a staging area. No listing of the bucket shows its files, and
+// the caller may lack the right to delete them.
+func (r *request) checkNoStaging() error {
+	page, err := r.entries(&messages.List{Of: messages.List_STAGINGS, Prefix: "/" + r.bucket + "/", Limit: 1})
+	if err != nil || len(page.Prefixes) == 0 {
+		return err
+	}
+	return s3err.New(http.StatusConflict, "BucketNotEmpty", "The bucket you tried to delete is not empty. "+
+		"A release is being staged; discard it with DELETE /api/v1/storage/releases/staging?path=%s",
+		page.Prefixes[0]).With("BucketName", r.bucket)
 }

@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tiercel/cluster/model"
+
 	"github.com/stretchr/testify/assert"
 )
 
@@ -43,6 +45,8 @@ func TestDeleteBucket_IsRejectedWhileTheBucketHasReleases(t *testing.T) {
 	s.want("", "writer", "PUT /models", "")
 	s.store.released = []string{"/models/llm/", "/models2/"}
 	assert.Contains(t, s.want("BucketNotEmpty", "writer", "DELETE /models", ""), "/models/llm/ has releases")
+	s.store.released[0] = model.StagingAddress("/models/llm/", 1)
+	assert.Contains(t, s.want("BucketNotEmpty", "writer", "DELETE /models", ""), s.store.released[0])
 	s.store.released = s.store.released[1:]
 	s.want("", "writer", "DELETE /models", "")
 }

@@ -23,7 +23,7 @@ type rowStore struct {
 	rows          map[string]*messages.FileRow
 	buckets       map[string]*bucketRow     // by tenant/name
 	rules         []*messages.LifecycleRule // of all tenants
-	released      []string                  // directories with releases
+	released      []string                  // directories with releases, and staging areas
 	writes, lists uint64
 	change        *messages.ChangeVersion   // the last one
 	composed      *messages.ComposeFile     // the last one
@@ -121,7 +121,11 @@ func (s *rowStore) List(_ context.Context, req *messages.List) (*messages.ListRe
 		}
 	}
 	for _, dir := range s.released {
-		if req.Of == messages.List_RELEASE_DIRECTORIES && strings.HasPrefix(dir, req.Prefix) {
+		of := messages.List_RELEASE_DIRECTORIES
+		if model.StagingOf(dir) != "" {
+			of = messages.List_STAGINGS
+		}
+		if req.Of == of && strings.HasPrefix(dir, req.Prefix) {
 			reply.Prefixes = append(reply.Prefixes, dir)
 		}
 	}

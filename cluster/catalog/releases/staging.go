@@ -56,8 +56,8 @@ func (c *State) ReopenStaging(tenant, area string) {
 	}
 }
 
-// EndStaging ends an area, removes as many of its files as the budget allows, and returns their number. Expire calls it
-// again while files are left.
+// EndStaging ends an area, removes as many of its files and uploads as the budget allows, and returns the number of
+// files. Expire calls it again while any are left.
 func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 	name, files := namespace.StagingName(tenant, area), namespace.FileKey(tenant, area)
 	if table.Stagings.Get(c, name) == nil {
@@ -73,7 +73,7 @@ func (c *State) EndStaging(e core.Entry, tenant, area string) (removed int) {
 			break
 		}
 	}
-	if c.Has(files) {
+	if !c.EndStagedUploads(tenant, area) || c.Has(files) {
 		c.setStaging(tenant, area, messages.StagingRow_ENDED)
 	} else {
 		table.Stagings.Delete(c, name)

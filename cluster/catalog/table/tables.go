@@ -40,7 +40,7 @@ var (
 	DroppedReleases = declare[messages.DroppedReleaseRow]("F/", large)
 
 	// Secondary indexes, counters and queues, whose values are not of one message type.
-	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull)
+	_ = declareUntyped(large, PrefixReference, PrefixShare, PrefixNull, PrefixStagedUpload)
 	_ = declareUntyped(large, PrefixDeadline, PrefixSchedule, PrefixLinked)
 	_ = declareUntyped(small, PrefixGarbage, PrefixScan, PrefixEndedParts)
 )

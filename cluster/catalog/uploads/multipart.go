@@ -105,6 +105,9 @@ func (c *State) beginMultipart(e core.Entry, m *messages.ChangeMultipart) *messa
 	}
 	row := &messages.MultipartRow{File: c.NewRow(e, file), Path: file.Path, Key: m.Key}
 	c.saveMultipart(&multipart{MultipartRow: row, tenant: m.Tenant, name: name})
+	if key := StagedKey(name, row); key != "" {
+		c.Set(key, "")
+	}
 	return namespace.FileResult(row.File, nil)
 }
 
@@ -119,10 +122,30 @@ func (c *State) EndMultipart(tenant string, ref *messages.MultipartRef) {
 func (c *State) endMultipart(u *multipart) {
 	c.dropAssembly(u)
 	table.Multiparts.Delete(c, u.name)
+	if key := StagedKey(u.name, u.MultipartRow); key != "" {
+		c.Remove(key)
+	}
 	c.AddUsage(u.tenant, quota.Usage{}.Minus(u.charged))
 	if parts := u.partName(""); !c.dropParts(parts) {
 		c.Set(table.PrefixEndedParts+parts, "")
 	}
+}
+
+// StagedKey returns the key that lists an upload under its staging area, or "" if its path is in none.
+func StagedKey(name string, row *messages.MultipartRow) string {
+	if area := model.StagingOf(row.GetPath()); area != "" {
+		return stagedPrefix(area) + name
+	}
+	return ""
+}
+
+func stagedPrefix(area string) string { return table.PrefixStagedUpload + area + "\x00" }
+
+// EndStagedUploads ends the uploads into a staging area within the budget, and reports whether none is left.
+func (c *State) EndStagedUploads(tenant, area string) bool {
+	return c.drain(stagedPrefix(area)+owned(tenant, ""), func(rest string) {
+		c.EndMultipart(namespace.ParseMultipart(owned(tenant, rest)))
+	})
 }
 
 // SweepParts continues to remove the parts of uploads that have ended.
