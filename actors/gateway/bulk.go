@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"time"
 
 	"tiercel/actors/runtime"
@@ -18,6 +19,15 @@ type pauseEnded struct{ lane string }
 
 func bulkLane(tenant string) string { return lane(tenant, "\x00bulk") }
 
+// joinBulkLane queues a bulk command once it is first at all its paths. If it were queued earlier, a slow write to one
+// path would block all bulk commands of the tenant.
+func (g *Gateway) joinBulkLane(o *op) {
+	if o.bulkLane != "" && !slices.Contains(o.lanes, o.bulkLane) && g.firstInLanes(o) {
+		o.lanes = append(o.lanes, o.bulkLane)
+		g.lanes[o.bulkLane] = append(g.lanes[o.bulkLane], o)
+	}
+}
+
 func (g *Gateway) pauseLane(ctx *runtime.Context, lane string, pause time.Duration) {
 	if lane != "" && pause > 0 {
 		g.paused[lane] = true
@@ -34,7 +44,7 @@ func (g *Gateway) onPauseEnded(ctx *runtime.Context, lane string) {
 
 // missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant.
 func (g *Gateway) missedTurn(o *op) bool {
-	return o.bulkLane != "" && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait
+	return len(g.lanes[o.bulkLane]) > 0 && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait
 }
 
 func tooManyBulkCommands() error {

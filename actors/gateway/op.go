@@ -29,7 +29,7 @@ type op struct {
 	state    state
 	since    time.Time // when it entered the state
 	lanes    []string  // the paths (and upload) within which it is ordered
-	bulkLane string    // one of the lanes, if it is a bulk command
+	bulkLane string    // of a bulk command; joinBulkLane adds it to the lanes
 
 	file     *messages.FileAttributes
 	body     []byte
@@ -128,18 +128,21 @@ func (g *Gateway) budget(h *messages.Header) time.Duration {
 // enterLane commits o if it is first in all its lanes. Otherwise o waits for the earlier writes to its paths.
 func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
 	g.to(ctx, o, inLane)
+	g.joinBulkLane(o)
 	if g.atHead(o) {
 		g.commit(ctx, []*op{o})
 	}
 }
 
-func (g *Gateway) atHead(o *op) bool {
+func (g *Gateway) atHead(o *op) bool { return g.firstInLanes(o) && !o.awaitsPart() && !g.paused[o.bulkLane] }
+
+func (g *Gateway) firstInLanes(o *op) bool {
 	for _, lane := range o.lanes {
 		if g.lanes[lane][0] != o {
 			return false
 		}
 	}
-	return !o.awaitsPart() && !g.paused[o.bulkLane]
+	return true
 }
 
 func (g *Gateway) to(ctx *runtime.Context, o *op, s state) {
@@ -178,6 +181,9 @@ func (g *Gateway) finish(ctx *runtime.Context, o *op, result *messages.CommandRe
 		if rest[0].state == inLane && !slices.Contains(next, rest[0]) {
 			next = append(next, rest[0])
 		}
+	}
+	for _, n := range next {
+		g.joinBulkLane(n)
 	}
 	o.reply(g, ctx, o, result, err)
 	next = slices.DeleteFunc(next, func(n *op) bool { return g.ops[n.id] != n || !g.atHead(n) })
@@ -274,6 +280,8 @@ func (g *Gateway) resendAll(ctx *runtime.Context) {
 			g.queueBegin(ctx, o)
 		case o.state == committing, o.state == inLane && g.atHead(o):
 			again = append(again, o)
+		case o.bulkLane != "":
+			o.since = g.now // the time without a master does not count for maxBulkWait
 		}
 	}
 	g.commit(ctx, again)

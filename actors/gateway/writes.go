@@ -132,7 +132,6 @@ func mutation(cmd *messages.Command, tenant string, paths ...string) *op {
 	}
 	if _, bulk := pace.Classify(cmd); bulk {
 		o.bulkLane = bulkLane(tenant)
-		o.lanes = append(o.lanes, o.bulkLane)
 	}
 	return o
 }

@@ -1,0 +1,60 @@
+package gateway
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tiercel/messages"
+)
+
+func patient() *messages.Header { return &messages.Header{Request: 8, BudgetMs: 30_000} }
+
+// complete sends a bulk command that changes one path.
+func (r *writeRig) complete(path string) {
+	m := &messages.ComposeFile{File: file(path, 3)}
+	for range 101 {
+		m.Parts = append(m.Parts, &messages.ComposePart{})
+	}
+	r.send(&messages.Compose{Header: patient(), Compose: m})
+	r.world.Run(100 * time.Millisecond)
+}
+
+// applyNewest answers the newest command, and returns the path of the file that it composes.
+func (r *writeRig) applyNewest() string {
+	require.NotEmpty(r.t, r.commits)
+	c := r.commits[len(r.commits)-1]
+	r.outcome(c, &messages.CommandResult{Version: 9})
+	return c.GetComposeFile().GetFile().GetPath()
+}
+
+func TestBulk_TheTimeWithoutAMasterDoesNotCountAsOverload(t *testing.T) {
+	r := newWriteRig(t)
+	r.complete("/a")
+	r.complete("/b")
+	r.inject(nobody(1))
+	r.world.Run(maxBulkWait + time.Second)
+	r.inject(masterOf(2))
+	r.world.Run(time.Second)
+	require.Empty(t, r.received)
+	assert.Equal(t, "/a", r.applyNewest())
+	assert.Equal(t, "/b", r.applyNewest())
+}
+
+func TestBulk_ASlowPutDelaysOnlyTheCommandsOfItsPath(t *testing.T) {
+	r := newWriteRig(t)
+	r.mute = true
+	r.send(&messages.Put{Header: patient(), File: file("/a", 3), Body: []byte("abc")})
+	r.world.Run(100 * time.Millisecond)
+	r.complete("/a")
+	r.complete("/b")
+	require.Equal(t, "/b", r.applyNewest())
+	r.world.Run(maxBulkWait + time.Second)
+	require.Len(t, r.received, 1, "waiting for a put is not overload")
+	r.inject(appended(r.appends[len(r.appends)-1]))
+	r.world.Run(100 * time.Millisecond)
+	assert.Empty(t, r.applyNewest(), "the put")
+	assert.Equal(t, "/a", r.applyNewest())
+}
