@@ -134,7 +134,9 @@ func (g *Gateway) enterLane(ctx *runtime.Context, o *op) {
 	}
 }
 
-func (g *Gateway) atHead(o *op) bool { return g.firstInLanes(o) && !o.awaitsPart() && !g.paused[o.bulkLane] }
+func (g *Gateway) atHead(o *op) bool {
+	return g.firstInLanes(o) && !o.awaitsPart() && !g.paused[o.bulkLane]
+}
 
 func (g *Gateway) firstInLanes(o *op) bool {
 	for _, lane := range o.lanes {

@@ -25,10 +25,17 @@ type proposal struct {
 	waits  waits
 	tenant string
 	bulk   bool
+	joins  bool                                            // it composes a file
 	worker string                                          // that it registers
 	frees  bool                                            // it may delete or replace content
 	effect effect                                          // on quotas
 	then   func(*runtime.Context, *messages.CommitOutcome) // of a command of the master, instead of to
+}
+
+// paced reports whether an outcome may cause a pause. A successful completion does not: it has consumed its parts, so
+// it cannot be repeated without new writes.
+func (p *proposal) paced(o *messages.CommitOutcome) bool {
+	return p.bulk && (!p.joins || o.Result.GetCode() != "")
 }
 
 // onCommit passes commands to the log, numbered by the coordinator.
@@ -62,7 +69,7 @@ func (c *Coordinator) onCommit(ctx *runtime.Context, m *messages.Commit) {
 		c.proposals[c.next] = &proposal{
 			to: to, id: cmd.Proposal, since: now, write: w, waits: waitsFor(cmd), effect: effectOf(cmd),
 			frees: cmd.Session != 0 && cmd.GetStageExtents() == nil, worker: cmd.GetRegisterWorker().GetNode(),
-			tenant: tenant, bulk: bulk,
+			tenant: tenant, bulk: bulk, joins: cmd.GetComposeFile() != nil,
 		}
 		if _, retry := c.repeats.inFlight[w]; !retry { // else its volume could be sealed under another write
 			c.arrived(ctx, cmd)
@@ -184,7 +191,7 @@ func (c *Coordinator) deliver(ctx *runtime.Context, outcomes []*messages.CommitO
 		}
 		replies[i].Outcomes = append(replies[i].Outcomes, &messages.CommitOutcome{
 			Proposal: p.id, Result: o.Result, Index: o.Index, Dropped: o.Dropped,
-			PauseUs: c.bulk.Applied(now, p.tenant, p.bulk, o.WorkRows).Microseconds(),
+			PauseUs: c.bulk.Applied(now, p.tenant, p.paced(o), o.WorkRows).Microseconds(),
 		})
 		if len(replies[i].Outcomes) == maxReplyItems.Get(ctx) {
 			ctx.Send(p.to, replies[i])
