@@ -42,12 +42,14 @@ func (g *Gateway) onPauseEnded(ctx *runtime.Context, lane string) {
 	}
 }
 
-// missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant.
+// missedTurn reports whether a bulk command has waited too long for the earlier ones of its tenant. A later step
+// of a release keeps waiting, because its rejection would leave the outcome of the request unknown.
 func (g *Gateway) missedTurn(o *op) bool {
-	return len(g.lanes[o.bulkLane]) > 0 && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait
+	return len(g.lanes[o.bulkLane]) > 0 && o.state == inLane && g.serving() && g.idle(o) > maxBulkWait &&
+		o.build(o).GetChangeRelease().GetContinues() == ""
 }
 
 func tooManyBulkCommands() error {
 	return model.Errorf(model.CodeOverloaded, "queue",
-		"this tenant has too many requests that change many files or parts at once; try again")
+		"this tenant has too many concurrent requests that change many files or parts; try again")
 }

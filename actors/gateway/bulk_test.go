@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"tiercel/cluster/release"
 	"tiercel/messages"
 )
 
@@ -57,4 +58,21 @@ func TestBulk_ASlowPutDelaysOnlyTheCommandsOfItsPath(t *testing.T) {
 	r.world.Run(100 * time.Millisecond)
 	assert.Empty(t, r.applyNewest(), "the put")
 	assert.Equal(t, "/a", r.applyNewest())
+}
+
+func TestBulk_OverloadRejectsOnlyCommandsThatHaveNotBegun(t *testing.T) {
+	r := newWriteRig(t)
+	r.complete("/a")
+	for _, continues := range []string{"", release.Hash("v1")} {
+		r.send(&messages.EditVersions{Header: patient(), Kind: &messages.EditVersions_Release{
+			Release: &messages.ChangeRelease{
+				Tenant: file("/a", 0).Tenant, Action: messages.ChangeRelease_PUBLISH, Directory: "/m/", Name: "v1",
+				Continues: continues,
+			},
+		}})
+	}
+	r.world.Run(maxBulkWait + time.Second)
+	require.Len(t, r.received, 1)
+	r.applyNewest()
+	assert.NotEmpty(t, r.commits[len(r.commits)-1].GetChangeRelease().GetContinues())
 }

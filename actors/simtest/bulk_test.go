@@ -35,7 +35,7 @@ func TestStory_RepeatedRenamesArePacedAndOtherWritesDoNotWait(t *testing.T) {
 	}
 	w.insist(otherWrites)
 	w.repeat(100*time.Millisecond, func(then func(error)) { w.call(w.as(otherWrites), then) })
-	renames, rejected, began := 0, 0, w.now()
+	renames, rejected := 0, 0
 	for i := range connections {
 		w.repeat(time.Second, func(then func(error)) {
 			w.call(w.as(func(c releaseClient) error {
@@ -51,6 +51,8 @@ func TestStory_RepeatedRenamesArePacedAndOtherWritesDoNotWait(t *testing.T) {
 			}), then)
 		})
 	}
+	w.until("the burst is used up", func() bool { return renames > 130 })
+	renames, began := 0, w.now()
 	for w.now()-began < seconds*time.Second {
 		sent := w.now()
 		put("/models/small")

@@ -16,7 +16,9 @@ const (
 	shortRows, shortRowPause = 500, 10 * time.Microsecond
 	// longRowPause is the cost of each further row. So long entries get at most a tenth.
 	longRowPause = 100 * time.Microsecond
-	// maxBulkPause limits the debt of a tenant that has used many nodes at once.
+	// longBurst is the debt for long entries that causes no pause. It covers the first entries of eight publishes.
+	longBurst = 16 * time.Second
+	// maxBulkPause limits the pause of a tenant that has used many nodes concurrently.
 	maxBulkPause = time.Minute
 	// activeFor is how long a tenant's write causes pauses for other tenants.
 	activeFor = time.Minute
@@ -57,10 +59,13 @@ func Classify(cmd *messages.Command) (tenant string, bulk bool) {
 // Bulk limits the share of the log's time that a tenant's bulk commands take while other tenants write. The zero value
 // is ready for use.
 type Bulk struct {
-	paidAt map[string]time.Time // by tenant: when its pauses end
+	paidAt map[string]debt // by tenant
 	// last is the newest write, and other the newest of a different tenant.
 	last, other activity
 }
+
+// debt has the times at which a tenant has paid for its short rows, and for all its rows.
+type debt struct{ short, all time.Time }
 
 type activity struct {
 	tenant string
@@ -80,17 +85,21 @@ func (b *Bulk) Applied(now time.Time, tenant string, bulk bool, rows uint64) tim
 	if !bulk || rows <= freeRows || !now.Before(b.other.until) {
 		return 0
 	}
-	short := min(rows, shortRows)
-	pause := time.Duration(short)*shortRowPause + time.Duration(rows-short)*longRowPause
-	pause = min(pause+max(b.paidAt[tenant].Sub(now), 0), maxBulkPause)
-	if b.paidAt == nil {
-		b.paidAt = map[string]time.Time{}
+	add := func(paidAt time.Time, cost, limit time.Duration) time.Time {
+		return now.Add(min(max(paidAt.Sub(now), 0)+cost, limit))
 	}
-	b.paidAt[tenant] = now.Add(pause)
-	return pause
+	d, short := b.paidAt[tenant], min(rows, shortRows)
+	cost := time.Duration(short) * shortRowPause
+	d.short = add(d.short, cost, maxBulkPause)
+	d.all = add(d.all, cost+time.Duration(rows-short)*longRowPause, maxBulkPause+longBurst)
+	if b.paidAt == nil {
+		b.paidAt = map[string]debt{}
+	}
+	b.paidAt[tenant] = d
+	return max(d.short.Sub(now), d.all.Sub(now)-longBurst)
 }
 
-// Prune forgets the tenants whose pauses have ended.
+// Prune forgets the tenants that have no debt.
 func (b *Bulk) Prune(now time.Time) {
-	maps.DeleteFunc(b.paidAt, func(_ string, at time.Time) bool { return at.Before(now) })
+	maps.DeleteFunc(b.paidAt, func(_ string, d debt) bool { return d.all.Before(now) })
 }

@@ -27,11 +27,12 @@ func TestBulk_PausesInProportionToWorkWhileAnotherTenantWrites(t *testing.T) {
 		{"not a bulk command", 0, "b", false, 50_000, 0},
 		{"little work", 0, "a", true, 100, 0},
 		{"a short step", 0, "a", true, 500, 5 * ms},
-		{"a long entry", time.Second, "a", true, 10_500, 1005 * ms},
+		{"a burst", time.Second, "a", true, 160_450, 5 * ms},
+		{"a long entry", 0, "a", true, 10_500, 1005 * ms},
 		{"another node adds to the debt", 5 * ms, "a", true, 10_500, 2005 * ms},
 		{"each tenant has its own debt", 0, "b", true, 500, 5 * ms},
 		{"the debt is limited", 0, "a", true, 1 << 30, time.Minute},
-		{"alone again", time.Minute + ms, "a", true, 50_000, 0},
+		{"alone again", 2 * time.Minute, "a", true, 50_000, 0},
 	} {
 		now = now.Add(step.after)
 		b.Prune(now)
