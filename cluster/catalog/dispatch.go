@@ -50,7 +50,7 @@ func (c *Catalog) newRules() rules {
 		on((*command).GetRemoveWorker, s.RemoveWorker),
 		on((*command).GetVerifyMember, anyEntry(s.VerifyMember)),
 		on((*command).GetSetStormBrake, s.SetStormBrake),
-		on((*command).GetRaiseGeneration, s.RaiseGeneration),
+		on((*command).GetRaiseGeneration, c.takeOver),
 		on((*command).GetChangeMembers, anyEntry(s.ChangeMembers)),
 		on((*command).GetMarkDamaged, s.MarkDamaged),
 		on((*command).GetCreateJob, s.CreateJob),

@@ -34,6 +34,7 @@ func (c *Catalog) recoverCatalog(e core.Entry, rec *messages.RecoverCatalog) *me
 	case rec.Generation <= old.Generation:
 		return refusal.New("stale_generation_of_cluster", "generation", refusal.Decimal(old.Generation))
 	}
+	c.state.CancelStaleActivations()
 	row := c.state.NextCluster()
 	row.Generation, row.Fork = rec.Generation, rec.Fork
 	gap := c.GapBefore(rec.Generation)
@@ -104,4 +105,14 @@ func (c *Catalog) awaitScan(e core.Entry) {
 			storage.AwaitReports(row)
 		}
 	}
+}
+
+// takeOver applies a RaiseGeneration. As after a recovery, the catalog may lack the newest entries.
+func (c *Catalog) takeOver(e core.Entry, raise *messages.RaiseGeneration) *messages.CommandResult {
+	before := c.state.ClusterRow.Generation
+	res := c.state.RaiseGeneration(e, raise)
+	if c.state.ClusterRow.Generation != before {
+		c.state.CancelStaleActivations()
+	}
+	return res
 }

@@ -136,6 +136,16 @@ func (c *State) CommitActivation(e core.Entry, a *activation) *messages.CommandR
 	return nil
 }
 
+// CancelStaleActivations ends the activations that a recovered catalog would stamp with the present time. They would
+// replace the newer releases and files that only the other cluster still has.
+func (c *State) CancelStaleActivations() {
+	c.CancelActivations(func(a *activation) bool {
+		m := a.Request
+		return a.Kind != messages.ActivationRow_RECEIVED &&
+			(c.overlapsLink(m.Tenant, m.Directory) || c.overlapsLink(m.Tenant, m.From))
+	})
+}
+
 // unfinishedRecord reports whether a path is a queued record that must not be sent yet.
 func (c *State) unfinishedRecord(l *End, path string) bool {
 	place, isRecord := release.Parse(path)

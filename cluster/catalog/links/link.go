@@ -119,6 +119,9 @@ func (c *State) ChangeLink(e core.Entry, change *messages.ChangeLink) *messages.
 		old, writable := l.Row.Terms, link.Writable(l.Row)
 		if l.Row.Terms = link.Merge(l.Row.Terms, k.Merge); writable != link.Writable(l.Row) {
 			c.scanLinked(l)
+			c.CancelActivations(func(a *activation) bool {
+				return a.Kind == messages.ActivationRow_RECEIVED && c.linkOf(a) == l
+			})
 			c.dropAllIncomplete(l)
 		}
 		c.recordTerms(e, l.Row.Scope.Name, old, l.Row.Terms)

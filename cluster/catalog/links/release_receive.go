@@ -55,7 +55,8 @@ func (c *State) receiveRecord(
 // receiving returns the unfinished activation that an earlier offer of the same entry has begun, or nil.
 func (c *State) receiving(l *End, dir string, in *messages.LinkEntry) *activation {
 	a := c.Activation(l.Row.Scope.Tenant, dir)
-	if a == nil || recordOf(a) != in.Path || link.Compare(a.Offered, in.Stamp) != 0 {
+	if a == nil || recordOf(a) != in.Path || link.Compare(a.Offered, in.Stamp) != 0 ||
+		(in.Release == nil) != (a.Request.Action == messages.ChangeRelease_DELETE) {
 		return nil
 	}
 	return a

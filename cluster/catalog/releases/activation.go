@@ -197,6 +197,22 @@ func (c *State) removeActivation(a *activation) {
 	}
 }
 
+// CancelActivations ends the activations that match and have not committed.
+func (c *State) CancelActivations(matches func(*messages.ActivationRow) bool) {
+	var all []*activation
+	table.Activations.Scan(c, "", "", func(_ string, a *activation) bool {
+		if !Committed(a) && matches(a) {
+			all = append(all, a)
+		}
+		return true
+	})
+	for _, a := range all {
+		if c.removeActivation(a); a.Pass == messages.ActivationRow_COPY {
+			c.DropReleaseFiles(a.Request.Tenant, a.Release)
+		}
+	}
+}
+
 // NextActivation returns the activation that Expire continues next, or nil. It may not be due yet.
 func (c *State) NextActivation() (next *messages.ActivationRow) {
 	table.Activations.Scan(c, "", "", func(_ string, a *activation) bool {
