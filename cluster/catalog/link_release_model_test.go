@@ -40,6 +40,9 @@ type twoSites struct {
 }
 
 func (w *twoSites) running(r *rig) *messages.ActivationRow {
+	if a := catalog.ActivationOf(r.c, "default", llm+"n/"); a != nil {
+		return a
+	}
 	return catalog.ActivationOf(r.c, "default", llm)
 }
 
@@ -102,8 +105,9 @@ func (w *twoSites) forgive(sizes map[string]uint64) {
 }
 
 func (w *twoSites) event() {
+	dir := llm + []string{"", "n/"}[w.rnd.IntN(2)]
 	i := w.rnd.IntN(2)
-	r, path, name := w.sites[i], fmt.Sprint(llm, w.rnd.IntN(6)), fmt.Sprint("r", w.rnd.IntN(3))
+	r, path, name := w.sites[i], fmt.Sprint(dir, w.rnd.IntN(6)), fmt.Sprint("r", w.rnd.IntN(3))
 	switch old, n := r.sizeOf(path), w.rnd.IntN(24); {
 	case n < 6:
 		if w.size++; w.apply(r, r.put(path, w.size)).Code == "" {
@@ -119,12 +123,12 @@ func (w *twoSites) event() {
 		cmd.GetChangeVersion().MetaName, cmd.GetChangeVersion().MetaValue = model.MetaTags, fmt.Sprint("k=", w.now)
 		w.apply(r, cmd)
 	case n < 13:
-		w.activate(r, name)
+		w.activate(r, dir, name)
 	case n < 14:
-		for _, f := range r.releaseFiles(llm, name).Files {
+		for _, f := range r.releaseFiles(dir, name).Files {
 			delete(w.owed, f.Row.SizeBytes)
 		}
-		w.apply(r, changeRelease(messages.ChangeRelease_DELETE, llm, name))
+		w.apply(r, changeRelease(messages.ChangeRelease_DELETE, dir, name))
 	case n < 15:
 		w.apply(r, r.expire(10*time.Second))
 	case n < 16:
@@ -151,22 +155,22 @@ func (w *twoSites) promote(i int) {
 }
 
 // activate publishes or activates a release. It replaces the files that the directory has when it begins.
-func (w *twoSites) activate(r *rig, name string) {
-	cmd := publishFrom("", llm, name)
-	if slices.Contains(r.releaseNames(), name) {
-		cmd = changeRelease(messages.ChangeRelease_ACTIVATE, llm, name)
+func (w *twoSites) activate(r *rig, dir, name string) {
+	cmd := publishFrom("", dir, name)
+	if slices.ContainsFunc(r.c.Releases("default", dir), func(x *messages.Release) bool { return x.Name == name }) {
+		cmd = changeRelease(messages.ChangeRelease_ACTIVATE, dir, name)
 	} else if w.rnd.IntN(3) > 0 {
-		cmd = publishFrom(fmt.Sprint("/s/", w.now, "/"), llm, name)
+		cmd = publishFrom(fmt.Sprint("/s/", w.now, "/"), dir, name)
 		for range 4 {
 			w.size++
 			w.apply(r, r.put(fmt.Sprint(cmd.GetChangeRelease().From, w.rnd.IntN(6)), w.size))
 		}
 	}
 	if w.running(r) == nil {
-		w.forgive(w.files(r, llm))
+		w.forgive(w.files(r, dir))
 	}
 	if res := w.complete(r, cmd); res.Created && cmd.GetChangeRelease().From != "" {
-		for _, f := range r.releaseFiles(llm, name).Files {
+		for _, f := range r.releaseFiles(dir, name).Files {
 			w.owed[f.Row.SizeBytes] = true
 		}
 	}
@@ -250,9 +254,10 @@ func (w *twoSites) drain(firstCopy bool) {
 func (w *twoSites) state(r *rig) map[string]any {
 	state := map[string]any{"": w.files(r, llm)}
 	w.forgive(w.files(r, "/"))
-	for _, x := range r.c.Releases("default", llm) {
-		files := w.files(r, release.FilesDir(llm, x.Id))
-		state[x.Name] = fmt.Sprint(x.Id, x.Current, files)
+	for _, x := range append(r.c.Releases("default", llm), r.c.Releases("default", llm+"n/")...) {
+		dir := x.Directory
+		files := w.files(r, release.FilesDir(dir, x.Id))
+		state[dir+x.Name] = fmt.Sprint(x.Id, x.Current, files)
 		w.forgive(files)
 	}
 	return state
