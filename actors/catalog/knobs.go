@@ -11,7 +11,8 @@ var (
 	// listing, a status or a piece of a snapshot does not wait for the backlog of a saturated catalog. An entry counts
 	// once more for each entryBytes.
 	turnEntries = runtime.NewKnob("catalog.turnEntries", 256, 1)
-	// maxWaiting limits the lookups that wait for an index.
+	// maxWaiting limits the waiting lookups. Those without a listing have as much room again, so that listings cannot
+	// crowd them out.
 	maxWaiting = runtime.NewKnob("catalog.maxWaiting", 4096, 2)
 	// fetchTimeout is the time without progress after which a piece of a snapshot is requested again.
 	fetchTimeout = runtime.NewKnob("catalog.fetchTimeout", time.Second, 20*time.Millisecond)

@@ -35,7 +35,10 @@ func (c *Catalog) onLookup(ctx *runtime.Context, m *messages.Lookup) {
 		// A probe: the gateway no longer waits for its earlier lookups.
 		c.waiting = slices.DeleteFunc(c.waiting, func(w waitingLookup) bool { return w.req.ConfirmedBy != nil })
 	}
-	if len(c.waiting) >= maxWaiting.Get(ctx) {
+	if len(c.waiting) >= maxWaiting.Get(ctx) && slices.ContainsFunc(m.Items, isListing) {
+		return // the gateway repeats it
+	}
+	if len(c.waiting) >= 2*maxWaiting.Get(ctx) {
 		c.refuse(ctx, m, model.Errorf(model.CodeOverloaded, "lookup",
 			"too many lookups are waiting for the catalog to catch up"))
 		return
