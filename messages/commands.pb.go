@@ -1432,7 +1432,11 @@ type FileAttributes struct {
 	Public    bool        `protobuf:"varint,62,opt,name=public,proto3" json:"public,omitempty"`
 	ReplayOf  uint64      `protobuf:"fixed64,63,opt,name=replay_of,json=replayOf,proto3" json:"replay_of,omitempty"` // as in FileRow
 	// With an idempotency key: XXH64 of the content. It detects a key that its owner has reused for other content.
-	Fingerprint   uint64 `protobuf:"fixed64,64,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Fingerprint uint64      `protobuf:"fixed64,64,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	Erasure     uint32      `protobuf:"varint,12,opt,name=erasure,proto3" json:"erasure,omitempty"` // the scheme that its rule asks for
+	Encryption  *Encryption `protobuf:"bytes,13,opt,name=encryption,proto3" json:"encryption,omitempty"`
+	// The version of the tenant's encoding rules that the edge has applied; empty: it is not checked.
+	RulesVersion  *uint64 `protobuf:"varint,14,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1582,6 +1586,27 @@ func (x *FileAttributes) GetReplayOf() uint64 {
 func (x *FileAttributes) GetFingerprint() uint64 {
 	if x != nil {
 		return x.Fingerprint
+	}
+	return 0
+}
+
+func (x *FileAttributes) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *FileAttributes) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
+}
+
+func (x *FileAttributes) GetRulesVersion() uint64 {
+	if x != nil && x.RulesVersion != nil {
+		return *x.RulesVersion
 	}
 	return 0
 }
@@ -2623,6 +2648,7 @@ type CreateVolume struct {
 	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	Decision      string                 `protobuf:"bytes,3,opt,name=decision,proto3" json:"decision,omitempty"`
 	Large         bool                   `protobuf:"varint,4,opt,name=large,proto3" json:"large,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,5,opt,name=erasure,proto3" json:"erasure,omitempty"` // members[i] gets fragment i
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2683,6 +2709,13 @@ func (x *CreateVolume) GetLarge() bool {
 		return x.Large
 	}
 	return false
+}
+
+func (x *CreateVolume) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
 }
 
 type SealVolume struct {
@@ -3577,6 +3610,7 @@ type ChangeMembers struct {
 	Remove        []*MemberRef           `protobuf:"bytes,5,rep,name=remove,proto3" json:"remove,omitempty"`
 	Job           uint64                 `protobuf:"varint,6,opt,name=job,proto3" json:"job,omitempty"`
 	Cause         string                 `protobuf:"bytes,7,opt,name=cause,proto3" json:"cause,omitempty"`
+	AddFragments  []uint32               `protobuf:"varint,8,rep,packed,name=add_fragments,json=addFragments,proto3" json:"add_fragments,omitempty"` // of a coded volume: parallel to add
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3658,6 +3692,13 @@ func (x *ChangeMembers) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *ChangeMembers) GetAddFragments() []uint32 {
+	if x != nil {
+		return x.AddFragments
+	}
+	return nil
 }
 
 // Marks a member's copy as damaged. It is no source for other copies until VerifyMember. Compare-and-set on generation
@@ -4863,6 +4904,7 @@ type AdoptCopy struct {
 	Node           string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
 	ReplicaGen     uint64                 `protobuf:"varint,4,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	CopyGeneration uint64                 `protobuf:"varint,5,opt,name=copy_generation,json=copyGeneration,proto3" json:"copy_generation,omitempty"`
+	Fragment       uint32                 `protobuf:"varint,6,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4932,6 +4974,13 @@ func (x *AdoptCopy) GetCopyGeneration() uint64 {
 	return 0
 }
 
+func (x *AdoptCopy) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
+}
+
 // Records the length of one copy from before a recovery, and makes it a member. It adds the volume if it has no row,
 // and extends it if the copy is longer. A replica generation of 0 says that the member has no copy. The result is not
 // "created" if the volume was dropped and the copy has nothing to scan. generation_start is not used.
@@ -4944,6 +4993,8 @@ type AdoptVolume struct {
 	End             uint64                 `protobuf:"varint,5,opt,name=end,proto3" json:"end,omitempty"`
 	Copies          []*MemberRef           `protobuf:"bytes,6,rep,name=copies,proto3" json:"copies,omitempty"`
 	Cause           string                 `protobuf:"bytes,7,opt,name=cause,proto3" json:"cause,omitempty"`
+	Erasure         uint32                 `protobuf:"varint,8,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Fragment        uint32                 `protobuf:"varint,9,opt,name=fragment,proto3" json:"fragment,omitempty"` // of the copy
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -5025,6 +5076,20 @@ func (x *AdoptVolume) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *AdoptVolume) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *AdoptVolume) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
 }
 
 // Removes a range from VolumeRow.unscanned, after its records were stored under /lost+found.
@@ -5197,7 +5262,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc7\x1d\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc7\x1d\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5299,7 +5364,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x0esource_version\x18\x05 \x01(\x04R\rsourceVersion\x12!\n" +
 	"\fsame_content\x18\x06 \x01(\bR\vsameContent\x12!\n" +
 	"\fmark_missing\x18\a \x01(\bR\vmarkMissing\x12\x17\n" +
-	"\aby_rule\x18\b \x01(\bR\x06byRule\"\xb4\x05\n" +
+	"\aby_rule\x18\b \x01(\bR\x06byRule\"\xc2\x06\n" +
 	"\x0eFileAttributes\x12,\n" +
 	"\x04part\x18F \x01(\v2\x18.tiercel.v1.MultipartRefR\x04part\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -5323,10 +5388,16 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\adigests\x18= \x01(\v2\x13.tiercel.v1.DigestsR\adigests\x12\x16\n" +
 	"\x06public\x18> \x01(\bR\x06public\x12\x1b\n" +
 	"\treplay_of\x18? \x01(\x06R\breplayOf\x12 \n" +
-	"\vfingerprint\x18@ \x01(\x06R\vfingerprint\x1a7\n" +
+	"\vfingerprint\x18@ \x01(\x06R\vfingerprint\x12\x18\n" +
+	"\aerasure\x18\f \x01(\rR\aerasure\x126\n" +
+	"\n" +
+	"encryption\x18\r \x01(\v2\x16.tiercel.v1.EncryptionR\n" +
+	"encryption\x12(\n" +
+	"\rrules_version\x18\x0e \x01(\x04H\x00R\frulesVersion\x88\x01\x01\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xee\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\x10\n" +
+	"\x0e_rules_version\"\xee\x01\n" +
 	"\aPutFile\x12.\n" +
 	"\x04file\x18\x01 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12,\n" +
 	"\aextents\x18\x02 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\x121\n" +
@@ -5434,12 +5505,13 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aextents\x18\x04 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\";\n" +
 	"\vAbortUpload\x12\x16\n" +
 	"\x06upload\x18\x01 \x01(\x04R\x06upload\x12\x14\n" +
-	"\x05begun\x18\x02 \x01(\x04R\x05begun\"n\n" +
+	"\x05begun\x18\x02 \x01(\x04R\x05begun\"\x88\x01\n" +
 	"\fCreateVolume\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x1a\n" +
 	"\bdecision\x18\x03 \x01(\tR\bdecision\x12\x14\n" +
-	"\x05large\x18\x04 \x01(\bR\x05large\"\xdd\x01\n" +
+	"\x05large\x18\x04 \x01(\bR\x05large\x12\x18\n" +
+	"\aerasure\x18\x05 \x01(\rR\aerasure\"\xdd\x01\n" +
 	"\n" +
 	"SealVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -5514,7 +5586,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\tMemberRef\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +
-	"replicaGen\"\xdf\x01\n" +
+	"replicaGen\"\x84\x02\n" +
 	"\rChangeMembers\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5524,7 +5596,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x03add\x18\x04 \x03(\tR\x03add\x12-\n" +
 	"\x06remove\x18\x05 \x03(\v2\x15.tiercel.v1.MemberRefR\x06remove\x12\x10\n" +
 	"\x03job\x18\x06 \x01(\x04R\x03job\x12\x14\n" +
-	"\x05cause\x18\a \x01(\tR\x05cause\"\x90\x01\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\x12#\n" +
+	"\radd_fragments\x18\b \x03(\rR\faddFragments\"\x90\x01\n" +
 	"\vMarkDamaged\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5635,7 +5708,7 @@ const file_messages_commands_proto_rawDesc = "" +
 	"generation\x12\x12\n" +
 	"\x04fork\x18\x02 \x01(\tR\x04fork\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x18\n" +
-	"\afounder\x18\x04 \x01(\tR\afounder\"\xa1\x01\n" +
+	"\afounder\x18\x04 \x01(\tR\afounder\"\xbd\x01\n" +
 	"\tAdoptCopy\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5644,7 +5717,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x04 \x01(\x04R\n" +
 	"replicaGen\x12'\n" +
-	"\x0fcopy_generation\x18\x05 \x01(\x04R\x0ecopyGeneration\"\xdb\x01\n" +
+	"\x0fcopy_generation\x18\x05 \x01(\x04R\x0ecopyGeneration\x12\x1a\n" +
+	"\bfragment\x18\x06 \x01(\rR\bfragment\"\x91\x02\n" +
 	"\vAdoptVolume\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x1e\n" +
@@ -5654,7 +5728,9 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\x10generation_start\x18\x04 \x01(\x04R\x0fgenerationStart\x12\x10\n" +
 	"\x03end\x18\x05 \x01(\x04R\x03end\x12-\n" +
 	"\x06copies\x18\x06 \x03(\v2\x15.tiercel.v1.MemberRefR\x06copies\x12\x14\n" +
-	"\x05cause\x18\a \x01(\tR\x05cause\"O\n" +
+	"\x05cause\x18\a \x01(\tR\x05cause\x12\x18\n" +
+	"\aerasure\x18\b \x01(\rR\aerasure\x12\x1a\n" +
+	"\bfragment\x18\t \x01(\rR\bfragment\"O\n" +
 	"\vMarkScanned\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x14\n" +
@@ -5748,18 +5824,19 @@ var file_messages_commands_proto_goTypes = []any{
 	(*LinkStamp)(nil),           // 70: tiercel.v1.LinkStamp
 	(*ObjectLock)(nil),          // 71: tiercel.v1.ObjectLock
 	(*Digests)(nil),             // 72: tiercel.v1.Digests
-	(*Extent)(nil),              // 73: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 74: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 75: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 76: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 77: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 78: tiercel.v1.Election
-	(WorkerState)(0),            // 79: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 80: tiercel.v1.StormBrake
-	(JobKind)(0),                // 81: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 82: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 83: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 84: tiercel.v1.LicenseRow
+	(*Encryption)(nil),          // 73: tiercel.v1.Encryption
+	(*Extent)(nil),              // 74: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 75: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 76: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 77: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 78: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 79: tiercel.v1.Election
+	(WorkerState)(0),            // 80: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 81: tiercel.v1.StormBrake
+	(JobKind)(0),                // 82: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 83: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 84: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 85: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5826,48 +5903,49 @@ var file_messages_commands_proto_depIdxs = []int32{
 	70,  // 61: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
 	71,  // 62: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
 	72,  // 63: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	6,   // 64: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	73,  // 65: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 66: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	6,   // 67: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 68: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 69: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	69,  // 70: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 71: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	69,  // 72: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 73: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 74: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 75: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	74,  // 76: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	75,  // 77: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	76,  // 78: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 79: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	60,  // 80: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	71,  // 81: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	61,  // 82: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	73,  // 83: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 84: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	77,  // 85: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	78,  // 86: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	79,  // 87: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	79,  // 88: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	80,  // 89: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 90: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 91: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	73,  // 92: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	73,  // 93: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	81,  // 94: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	82,  // 95: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	83,  // 96: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	68,  // 97: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	67,  // 98: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	84,  // 99: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 100: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	101, // [101:101] is the sub-list for method output_type
-	101, // [101:101] is the sub-list for method input_type
-	101, // [101:101] is the sub-list for extension type_name
-	101, // [101:101] is the sub-list for extension extendee
-	0,   // [0:101] is the sub-list for field type_name
+	73,  // 64: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 65: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	74,  // 66: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 67: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	6,   // 68: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 69: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 70: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	69,  // 71: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 72: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	69,  // 73: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 74: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 75: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 76: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	75,  // 77: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	76,  // 78: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	77,  // 79: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 80: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	60,  // 81: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	71,  // 82: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	61,  // 83: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	74,  // 84: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 85: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	78,  // 86: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	79,  // 87: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	80,  // 88: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	80,  // 89: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	81,  // 90: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 91: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 92: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	74,  // 93: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	74,  // 94: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	82,  // 95: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	83,  // 96: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	84,  // 97: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	68,  // 98: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	67,  // 99: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	85,  // 100: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 101: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	102, // [102:102] is the sub-list for method output_type
+	102, // [102:102] is the sub-list for method input_type
+	102, // [102:102] is the sub-list for extension type_name
+	102, // [102:102] is the sub-list for extension extendee
+	0,   // [0:102] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -5875,6 +5953,7 @@ func file_messages_commands_proto_init() {
 	if File_messages_commands_proto != nil {
 		return
 	}
+	file_messages_encoding_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()
 	file_messages_options_proto_init()
@@ -5939,6 +6018,7 @@ func file_messages_commands_proto_init() {
 		(*Command_MoveDirectory)(nil),
 		(*Command_SetMaintenance)(nil),
 	}
+	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}

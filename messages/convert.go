@@ -16,7 +16,7 @@ var deterministic = proto.MarshalOptions{Deterministic: true}
 func (x *FileRow) SetAttributes(f *FileAttributes) {
 	x.SizeBytes, x.Crc32C, x.Tier, x.TierAsked = f.SizeBytes, f.Crc32C, f.Tier, f.TierAsked
 	x.ContentType, x.Meta, x.LinkStamp = f.ContentType, f.Meta, f.LinkStamp
-	x.Digests, x.Public, x.ReplayOf = f.Digests, f.Public, f.ReplayOf
+	x.Digests, x.Public, x.ReplayOf, x.Encryption = f.Digests, f.Public, f.ReplayOf, f.Encryption
 }
 
 // CopyFrom makes f a shallow copy of the known fields of from, which may be nil, and returns f.
@@ -28,7 +28,10 @@ func (f *FileAttributes) CopyFrom(from *FileAttributes) *FileAttributes {
 		SizeBytes: from.GetSizeBytes(), Crc32C: from.GetCrc32C(), Conditions: from.GetConditions(),
 		ModifiedUnixMs: from.GetModifiedUnixMs(), LinkStamp: from.GetLinkStamp(), Lock: from.GetLock(),
 		Digests: from.GetDigests(), Public: from.GetPublic(), ReplayOf: from.GetReplayOf(),
-		Fingerprint: from.GetFingerprint(),
+		Fingerprint: from.GetFingerprint(), Erasure: from.GetErasure(), Encryption: from.GetEncryption(),
+	}
+	if from != nil {
+		f.RulesVersion = from.RulesVersion
 	}
 	return f
 }
@@ -53,11 +56,11 @@ func (x *ListReply) Bucket(name string) *BucketRow {
 // SizeAtMost returns an upper bound of a command's encoded size, in bytes. For a plain PutFile it is much cheaper than
 // proto.Size.
 func SizeAtMost(c *Command) int {
-	const numbersAndTags, perEntry = 300, 16
+	const numbersAndTags, perEntry = 350, 16
 	put := c.GetPutFile()
 	f := put.GetFile()
 	if f == nil || f.Part != nil ||
-		len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil {
+		len(put.Extents) != 1 || f.LinkStamp != nil || put.Shares != nil || f.Lock != nil || f.Encryption != nil {
 		return proto.Size(c)
 	}
 	size := numbersAndTags + len(c.Origin) + len(c.IdempotencyKey) + len(f.Tenant) + len(f.Path) + len(f.ContentType)

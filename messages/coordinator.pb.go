@@ -94,12 +94,14 @@ type BeginItem struct {
 	Archive       bool                   `protobuf:"varint,13,opt,name=archive,proto3" json:"archive,omitempty"`  // with reserved: it may also use the last part, because a drop waits for the journal
 	Path          string                 `protobuf:"bytes,7,opt,name=path,proto3" json:"path,omitempty"`
 	Part          *MultipartRef          `protobuf:"bytes,70,opt,name=part,proto3" json:"part,omitempty"`
-	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                 // of the session: one put, or all parts of an upload
-	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`     // total size of the write if known, else the size up to this item
-	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                              // id in the log of the upload that it belongs to; 0: not there yet
-	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"` // only reserve write_bytes of the tenant's quota; grant no volume
-	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                // items with the same nonzero number share a volume if possible, and so one group commit
-	LargeFrom     string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`        // the entry node, if the item belongs to a large write
+	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                                          // of the session: one put, or all parts of an upload
+	WriteBytes    uint64                 `protobuf:"varint,9,opt,name=write_bytes,json=writeBytes,proto3" json:"write_bytes,omitempty"`              // total size of the write if known, else the size up to this item
+	Upload        uint64                 `protobuf:"varint,10,opt,name=upload,proto3" json:"upload,omitempty"`                                       // id in the log of the upload that it belongs to; 0: not there yet
+	ReserveOnly   bool                   `protobuf:"varint,12,opt,name=reserve_only,json=reserveOnly,proto3" json:"reserve_only,omitempty"`          // only reserve write_bytes of the tenant's quota; grant no volume
+	Batch         uint64                 `protobuf:"varint,11,opt,name=batch,proto3" json:"batch,omitempty"`                                         // items with the same nonzero number share a volume if possible, and so one group commit
+	LargeFrom     string                 `protobuf:"bytes,14,opt,name=large_from,json=largeFrom,proto3" json:"large_from,omitempty"`                 // the entry node, if the item belongs to a large write
+	Erasure       uint32                 `protobuf:"varint,15,opt,name=erasure,proto3" json:"erasure,omitempty"`                                     // it should go to a coded volume of this scheme
+	RulesVersion  *uint64                `protobuf:"varint,16,opt,name=rules_version,json=rulesVersion,proto3,oneof" json:"rules_version,omitempty"` // as in FileAttributes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +241,20 @@ func (x *BeginItem) GetLargeFrom() string {
 	return ""
 }
 
+func (x *BeginItem) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *BeginItem) GetRulesVersion() uint64 {
+	if x != nil && x.RulesVersion != nil {
+		return *x.RulesVersion
+	}
+	return 0
+}
+
 type BeginReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -302,6 +318,7 @@ type BeginGrant struct {
 	Reserved      bool                   `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`                       // there is a quota reservation for its write, which must be settled or released
 	Write         uint64                 `protobuf:"varint,8,opt,name=write,proto3" json:"write,omitempty"`                             // of the item, with reserved
 	SingleNode    bool                   `protobuf:"varint,9,opt,name=single_node,json=singleNode,proto3" json:"single_node,omitempty"` // with reserve_only: the cluster has one node
+	Erasure       uint32                 `protobuf:"varint,10,opt,name=erasure,proto3" json:"erasure,omitempty"`                        // of the volume; members[i] has fragment i
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -397,6 +414,13 @@ func (x *BeginGrant) GetSingleNode() bool {
 		return x.SingleNode
 	}
 	return false
+}
+
+func (x *BeginGrant) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
 }
 
 // Gateway -> coordinator: releases the reservations of writes that ended without a command.
@@ -1028,7 +1052,7 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\x05Begin\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12+\n" +
 	"\x05items\x18\x02 \x03(\v2\x15.tiercel.v1.BeginItemR\x05items\x12\x18\n" +
-	"\asession\x18\x03 \x01(\x04R\asession\"\x96\x03\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\"\xec\x03\n" +
 	"\tBeginItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
@@ -1047,11 +1071,14 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\freserve_only\x18\f \x01(\bR\vreserveOnly\x12\x14\n" +
 	"\x05batch\x18\v \x01(\x04R\x05batch\x12\x1d\n" +
 	"\n" +
-	"large_from\x18\x0e \x01(\tR\tlargeFrom\"h\n" +
+	"large_from\x18\x0e \x01(\tR\tlargeFrom\x12\x18\n" +
+	"\aerasure\x18\x0f \x01(\rR\aerasure\x12(\n" +
+	"\rrules_version\x18\x10 \x01(\x04H\x00R\frulesVersion\x88\x01\x01B\x10\n" +
+	"\x0e_rules_version\"h\n" +
 	"\n" +
 	"BeginReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
-	"\x06grants\x18\x02 \x03(\v2\x16.tiercel.v1.BeginGrantR\x06grants\"\x88\x02\n" +
+	"\x06grants\x18\x02 \x03(\v2\x16.tiercel.v1.BeginGrantR\x06grants\"\xa2\x02\n" +
 	"\n" +
 	"BeginGrant\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12'\n" +
@@ -1065,7 +1092,9 @@ const file_messages_coordinator_proto_rawDesc = "" +
 	"\breserved\x18\a \x01(\bR\breserved\x12\x14\n" +
 	"\x05write\x18\b \x01(\x04R\x05write\x12\x1f\n" +
 	"\vsingle_node\x18\t \x01(\bR\n" +
-	"singleNode\"@\n" +
+	"singleNode\x12\x18\n" +
+	"\aerasure\x18\n" +
+	" \x01(\rR\aerasure\"@\n" +
 	"\fReleaseQuota\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06writes\x18\x02 \x03(\x04R\x06writes\"\x87\x01\n" +
@@ -1192,6 +1221,7 @@ func file_messages_coordinator_proto_init() {
 	file_messages_envelope_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
+	file_messages_coordinator_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

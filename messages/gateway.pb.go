@@ -30,7 +30,8 @@ type Put struct {
 	File           *FileAttributes        `protobuf:"bytes,2,opt,name=file,proto3" json:"file,omitempty"`
 	Body           []byte                 `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
 	IdempotencyKey string                 `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	Shares         *SharedContent         `protobuf:"bytes,5,opt,name=shares,proto3" json:"shares,omitempty"` // instead of a body
+	Shares         *SharedContent         `protobuf:"bytes,5,opt,name=shares,proto3" json:"shares,omitempty"`     // instead of a body
+	Encoding       *Encoding              `protobuf:"bytes,6,opt,name=encoding,proto3" json:"encoding,omitempty"` // of body
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -100,6 +101,13 @@ func (x *Put) GetShares() *SharedContent {
 	return nil
 }
 
+func (x *Put) GetEncoding() *Encoding {
+	if x != nil {
+		return x.Encoding
+	}
+	return nil
+}
+
 type PutReply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The body went to more than one volume, and one may still be reading it: its
@@ -120,6 +128,7 @@ type PutReply struct {
 	Earlier bool `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`
 	// Why no volumes are named: the version was "replaced" since, or its location is "unknown".
 	Placement     string `protobuf:"bytes,13,opt,name=placement,proto3" json:"placement,omitempty"`
+	ErasureWanted uint32 `protobuf:"varint,14,opt,name=erasure_wanted,json=erasureWanted,proto3" json:"erasure_wanted,omitempty"` // not 0 if content went to replicas in place of this scheme
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -243,6 +252,13 @@ func (x *PutReply) GetPlacement() string {
 		return x.Placement
 	}
 	return ""
+}
+
+func (x *PutReply) GetErasureWanted() uint32 {
+	if x != nil {
+		return x.ErasureWanted
+	}
+	return 0
 }
 
 // Stores many whole small bodies: their Begin, Append and Commit travel together, so that they cost each replica one
@@ -498,6 +514,7 @@ type UploadPart struct {
 	Upload        uint64                 `protobuf:"varint,2,opt,name=upload,proto3" json:"upload,omitempty"`
 	Part          uint64                 `protobuf:"varint,3,opt,name=part,proto3" json:"part,omitempty"`
 	Body          []byte                 `protobuf:"bytes,4,opt,name=body,proto3" json:"body,omitempty"`
+	Encoding      *Encoding              `protobuf:"bytes,5,opt,name=encoding,proto3" json:"encoding,omitempty"` // of body
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -556,6 +573,13 @@ func (x *UploadPart) GetPart() uint64 {
 func (x *UploadPart) GetBody() []byte {
 	if x != nil {
 		return x.Body
+	}
+	return nil
+}
+
+func (x *UploadPart) GetEncoding() *Encoding {
+	if x != nil {
+		return x.Encoding
 	}
 	return nil
 }
@@ -1448,13 +1472,14 @@ var File_messages_gateway_proto protoreflect.FileDescriptor
 const file_messages_gateway_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/gateway.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\xd1\x01\n" +
+	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\"\x83\x02\n" +
 	"\x03Put\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
 	"\x04file\x18\x02 \x01(\v2\x1a.tiercel.v1.FileAttributesR\x04file\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\fR\x04body\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x121\n" +
-	"\x06shares\x18\x05 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\"\xf6\x03\n" +
+	"\x06shares\x18\x05 \x01(\v2\x19.tiercel.v1.SharedContentR\x06shares\x120\n" +
+	"\bencoding\x18\x06 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\x9d\x04\n" +
 	"\bPutReply\x12\x1b\n" +
 	"\tbody_held\x18\t \x01(\bR\bbodyHeld\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
@@ -1470,7 +1495,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	" \x03(\tR\x06inSync\x12#\n" +
 	"\rcopies_wanted\x18\v \x01(\rR\fcopiesWanted\x12\x18\n" +
 	"\aearlier\x18\f \x01(\bR\aearlier\x12\x1c\n" +
-	"\tplacement\x18\r \x01(\tR\tplacement\"]\n" +
+	"\tplacement\x18\r \x01(\tR\tplacement\x12%\n" +
+	"\x0eerasure_wanted\x18\x0e \x01(\rR\rerasureWanted\"]\n" +
 	"\bPutBatch\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12%\n" +
 	"\x05items\x18\x02 \x03(\v2\x0f.tiercel.v1.PutR\x05items\"\x90\x01\n" +
@@ -1488,13 +1514,14 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\x06upload\x18\x03 \x01(\x04R\x06upload\x12\x12\n" +
 	"\x04tier\x18\x04 \x01(\rR\x04tier\x12\x1f\n" +
 	"\vsingle_node\x18\x05 \x01(\bR\n" +
-	"singleNode\"x\n" +
+	"singleNode\"\xaa\x01\n" +
 	"\n" +
 	"UploadPart\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06upload\x18\x02 \x01(\x04R\x06upload\x12\x12\n" +
 	"\x04part\x18\x03 \x01(\x04R\x04part\x12\x12\n" +
-	"\x04body\x18\x04 \x01(\fR\x04body\"\xaf\x01\n" +
+	"\x04body\x18\x04 \x01(\fR\x04body\x120\n" +
+	"\bencoding\x18\x05 \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xaf\x01\n" +
 	"\x0fUploadPartReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
@@ -1599,75 +1626,78 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*Header)(nil),          // 20: tiercel.v1.Header
 	(*FileAttributes)(nil),  // 21: tiercel.v1.FileAttributes
 	(*SharedContent)(nil),   // 22: tiercel.v1.SharedContent
-	(*Error)(nil),           // 23: tiercel.v1.Error
-	(*CommandResult)(nil),   // 24: tiercel.v1.CommandResult
-	(*FileRow)(nil),         // 25: tiercel.v1.FileRow
-	(*VolumeRow)(nil),       // 26: tiercel.v1.VolumeRow
-	(*Conditions)(nil),      // 27: tiercel.v1.Conditions
-	(*ComposeFile)(nil),     // 28: tiercel.v1.ComposeFile
-	(*ChangeBucket)(nil),    // 29: tiercel.v1.ChangeBucket
-	(*ChangeMultipart)(nil), // 30: tiercel.v1.ChangeMultipart
-	(*SetVersioning)(nil),   // 31: tiercel.v1.SetVersioning
-	(*ChangeVersion)(nil),   // 32: tiercel.v1.ChangeVersion
-	(*SetLifecycle)(nil),    // 33: tiercel.v1.SetLifecycle
-	(*ChangeRelease)(nil),   // 34: tiercel.v1.ChangeRelease
-	(*MoveDirectory)(nil),   // 35: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),      // 36: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 37: tiercel.v1.ReaderPin
+	(*Encoding)(nil),        // 23: tiercel.v1.Encoding
+	(*Error)(nil),           // 24: tiercel.v1.Error
+	(*CommandResult)(nil),   // 25: tiercel.v1.CommandResult
+	(*FileRow)(nil),         // 26: tiercel.v1.FileRow
+	(*VolumeRow)(nil),       // 27: tiercel.v1.VolumeRow
+	(*Conditions)(nil),      // 28: tiercel.v1.Conditions
+	(*ComposeFile)(nil),     // 29: tiercel.v1.ComposeFile
+	(*ChangeBucket)(nil),    // 30: tiercel.v1.ChangeBucket
+	(*ChangeMultipart)(nil), // 31: tiercel.v1.ChangeMultipart
+	(*SetVersioning)(nil),   // 32: tiercel.v1.SetVersioning
+	(*ChangeVersion)(nil),   // 33: tiercel.v1.ChangeVersion
+	(*SetLifecycle)(nil),    // 34: tiercel.v1.SetLifecycle
+	(*ChangeRelease)(nil),   // 35: tiercel.v1.ChangeRelease
+	(*MoveDirectory)(nil),   // 36: tiercel.v1.MoveDirectory
+	(*ChangeLink)(nil),      // 37: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 38: tiercel.v1.ReaderPin
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	20, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
 	21, // 1: tiercel.v1.Put.file:type_name -> tiercel.v1.FileAttributes
 	22, // 2: tiercel.v1.Put.shares:type_name -> tiercel.v1.SharedContent
-	20, // 3: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
-	23, // 4: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
-	24, // 5: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
-	25, // 6: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
-	26, // 7: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
-	20, // 8: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
-	0,  // 9: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
-	20, // 10: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
-	23, // 11: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
-	1,  // 12: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
-	20, // 13: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
-	21, // 14: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
-	20, // 15: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
-	23, // 16: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
-	20, // 17: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
-	20, // 18: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
-	23, // 19: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
-	20, // 20: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
-	21, // 21: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
-	20, // 22: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
-	20, // 23: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
-	27, // 24: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
-	20, // 25: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
-	20, // 26: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
-	28, // 27: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
-	20, // 28: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
-	29, // 29: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
-	30, // 30: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
-	31, // 31: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
-	32, // 32: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
-	33, // 33: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	34, // 34: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
-	35, // 35: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	20, // 36: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	36, // 37: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	20, // 38: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	23, // 39: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	24, // 40: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	20, // 41: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	37, // 42: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	20, // 43: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	19, // 44: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	20, // 45: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	37, // 46: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	47, // [47:47] is the sub-list for method output_type
-	47, // [47:47] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	23, // 3: tiercel.v1.Put.encoding:type_name -> tiercel.v1.Encoding
+	20, // 4: tiercel.v1.PutReply.header:type_name -> tiercel.v1.Header
+	24, // 5: tiercel.v1.PutReply.error:type_name -> tiercel.v1.Error
+	25, // 6: tiercel.v1.PutReply.result:type_name -> tiercel.v1.CommandResult
+	26, // 7: tiercel.v1.PutReply.row:type_name -> tiercel.v1.FileRow
+	27, // 8: tiercel.v1.PutReply.volumes:type_name -> tiercel.v1.VolumeRow
+	20, // 9: tiercel.v1.PutBatch.header:type_name -> tiercel.v1.Header
+	0,  // 10: tiercel.v1.PutBatch.items:type_name -> tiercel.v1.Put
+	20, // 11: tiercel.v1.PutBatchReply.header:type_name -> tiercel.v1.Header
+	24, // 12: tiercel.v1.PutBatchReply.error:type_name -> tiercel.v1.Error
+	1,  // 13: tiercel.v1.PutBatchReply.items:type_name -> tiercel.v1.PutReply
+	20, // 14: tiercel.v1.OpenUpload.header:type_name -> tiercel.v1.Header
+	21, // 15: tiercel.v1.OpenUpload.file:type_name -> tiercel.v1.FileAttributes
+	20, // 16: tiercel.v1.OpenUploadReply.header:type_name -> tiercel.v1.Header
+	24, // 17: tiercel.v1.OpenUploadReply.error:type_name -> tiercel.v1.Error
+	20, // 18: tiercel.v1.UploadPart.header:type_name -> tiercel.v1.Header
+	23, // 19: tiercel.v1.UploadPart.encoding:type_name -> tiercel.v1.Encoding
+	20, // 20: tiercel.v1.UploadPartReply.header:type_name -> tiercel.v1.Header
+	24, // 21: tiercel.v1.UploadPartReply.error:type_name -> tiercel.v1.Error
+	20, // 22: tiercel.v1.FinishUpload.header:type_name -> tiercel.v1.Header
+	21, // 23: tiercel.v1.FinishUpload.file:type_name -> tiercel.v1.FileAttributes
+	20, // 24: tiercel.v1.DropUpload.header:type_name -> tiercel.v1.Header
+	20, // 25: tiercel.v1.Delete.header:type_name -> tiercel.v1.Header
+	28, // 26: tiercel.v1.Delete.conditions:type_name -> tiercel.v1.Conditions
+	20, // 27: tiercel.v1.Move.header:type_name -> tiercel.v1.Header
+	20, // 28: tiercel.v1.Compose.header:type_name -> tiercel.v1.Header
+	29, // 29: tiercel.v1.Compose.compose:type_name -> tiercel.v1.ComposeFile
+	20, // 30: tiercel.v1.EditVersions.header:type_name -> tiercel.v1.Header
+	30, // 31: tiercel.v1.EditVersions.bucket:type_name -> tiercel.v1.ChangeBucket
+	31, // 32: tiercel.v1.EditVersions.multipart:type_name -> tiercel.v1.ChangeMultipart
+	32, // 33: tiercel.v1.EditVersions.rule:type_name -> tiercel.v1.SetVersioning
+	33, // 34: tiercel.v1.EditVersions.version:type_name -> tiercel.v1.ChangeVersion
+	34, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
+	35, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
+	36, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
+	20, // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	37, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	20, // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	24, // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	25, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	20, // 43: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	38, // 44: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	20, // 45: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	19, // 46: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	20, // 47: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	38, // 48: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -1676,6 +1706,7 @@ func file_messages_gateway_proto_init() {
 		return
 	}
 	file_messages_commands_proto_init()
+	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_links_proto_init()

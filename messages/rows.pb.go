@@ -963,9 +963,10 @@ type Extent struct {
 	Volume        uint64                 `protobuf:"varint,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Generation    uint64                 `protobuf:"varint,2,opt,name=generation,proto3" json:"generation,omitempty"`                          // of the volume when the record was appended
 	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`                                  // of the record in the volume file, bytes
-	RecordBytes   uint64                 `protobuf:"varint,4,opt,name=record_bytes,json=recordBytes,proto3" json:"record_bytes,omitempty"`     // whole record: header and body
-	BodyBytes     uint64                 `protobuf:"varint,5,opt,name=body_bytes,json=bodyBytes,proto3" json:"body_bytes,omitempty"`           // content only
+	RecordBytes   uint64                 `protobuf:"varint,4,opt,name=record_bytes,json=recordBytes,proto3" json:"record_bytes,omitempty"`     // on one member: the header, and the body or one fragment of it
+	BodyBytes     uint64                 `protobuf:"varint,5,opt,name=body_bytes,json=bodyBytes,proto3" json:"body_bytes,omitempty"`           // as stored; see ContentBytes
 	HeaderCrc32C  uint32                 `protobuf:"fixed32,6,opt,name=header_crc32c,json=headerCrc32c,proto3" json:"header_crc32c,omitempty"` // of the record header, which covers every body block
+	Encoding      *Encoding              `protobuf:"bytes,7,opt,name=encoding,proto3" json:"encoding,omitempty"`                               // empty: the body is the content
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1042,6 +1043,13 @@ func (x *Extent) GetHeaderCrc32C() uint32 {
 	return 0
 }
 
+func (x *Extent) GetEncoding() *Encoding {
+	if x != nil {
+		return x.Encoding
+	}
+	return nil
+}
+
 // file row: f/<tenant>\0<path>; of an old version or a delete marker: f/<tenant>\0~<path>\1<inverted version id 16 hex>
 type FileRow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -1074,7 +1082,8 @@ type FileRow struct {
 	ChargedBytes     uint64      `protobuf:"varint,51,opt,name=charged_bytes,json=chargedBytes,proto3" json:"charged_bytes,omitempty"`               // bytes charged to the quota, if not size_bytes (Settings.quota_counts_copies)
 	Lock             *ObjectLock `protobuf:"bytes,60,opt,name=lock,proto3" json:"lock,omitempty"`                                                    // empty: it has no retention and never had a hold
 	// Id of the SharedChargeRow that is charged for the content in place of this row; 0: none.
-	SharedCharge  uint64 `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
+	SharedCharge  uint64      `protobuf:"fixed64,61,opt,name=shared_charge,json=sharedCharge,proto3" json:"shared_charge,omitempty"`
+	Encryption    *Encryption `protobuf:"bytes,23,opt,name=encryption,proto3" json:"encryption,omitempty"` // empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1289,6 +1298,13 @@ func (x *FileRow) GetSharedCharge() uint64 {
 		return x.SharedCharge
 	}
 	return 0
+}
+
+func (x *FileRow) GetEncryption() *Encryption {
+	if x != nil {
+		return x.Encryption
+	}
+	return nil
 }
 
 // Hashes of a file's content that a server has computed or verified. Each may be empty.
@@ -1821,6 +1837,7 @@ type VolumeMember struct {
 	DamagedAt     uint64                 `protobuf:"varint,9,opt,name=damaged_at,json=damagedAt,proto3" json:"damaged_at,omitempty"` // log index at which it was last found damaged, 0: never
 	Unreported    bool                   `protobuf:"varint,120,opt,name=unreported,proto3" json:"unreported,omitempty"`              // since a recovery, its worker has not reported how long its copy is
 	Absent        bool                   `protobuf:"varint,121,opt,name=absent,proto3" json:"absent,omitempty"`                      // after a recovery, its worker reported that it has no copy
+	Fragment      uint32                 `protobuf:"varint,10,opt,name=fragment,proto3" json:"fragment,omitempty"`                   // of a coded volume: the index of its fragments, which never changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1932,6 +1949,13 @@ func (x *VolumeMember) GetAbsent() bool {
 	return false
 }
 
+func (x *VolumeMember) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
+}
+
 type LostRange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
@@ -2022,6 +2046,7 @@ type VolumeRow struct {
 	// When it is dropped, the row q/<id 16 hex> keeps sealed_end and unscanned for copies that are reported later.
 	Recovered     bool           `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
 	Unscanned     []*VolumeRange `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"` // byte ranges whose records are not under /lost+found yet. Ascending
+	Erasure       uint32         `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`     // of a coded volume. Its offsets and live_bytes are those of one member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2215,6 +2240,13 @@ func (x *VolumeRow) GetUnscanned() []*VolumeRange {
 		return x.Unscanned
 	}
 	return nil
+}
+
+func (x *VolumeRow) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
 }
 
 // tenant row: t/<tenant>
@@ -3870,6 +3902,7 @@ type Settings struct {
 	HoldVersion                  bool                   `protobuf:"varint,90,opt,name=hold_version,json=holdVersion,proto3" json:"hold_version,omitempty"`
 	UploadExpirySeconds          uint64                 `protobuf:"varint,91,opt,name=upload_expiry_seconds,json=uploadExpirySeconds,proto3" json:"upload_expiry_seconds,omitempty"`
 	BackupKeepSeconds            uint64                 `protobuf:"varint,92,opt,name=backup_keep_seconds,json=backupKeepSeconds,proto3" json:"backup_keep_seconds,omitempty"`
+	ErasureMinBytes              uint64                 `protobuf:"varint,93,opt,name=erasure_min_bytes,json=erasureMinBytes,proto3" json:"erasure_min_bytes,omitempty"`
 	unknownFields                protoimpl.UnknownFields
 	sizeCache                    protoimpl.SizeCache
 }
@@ -4033,6 +4066,13 @@ func (x *Settings) GetUploadExpirySeconds() uint64 {
 func (x *Settings) GetBackupKeepSeconds() uint64 {
 	if x != nil {
 		return x.BackupKeepSeconds
+	}
+	return 0
+}
+
+func (x *Settings) GetErasureMinBytes() uint64 {
+	if x != nil {
+		return x.ErasureMinBytes
 	}
 	return 0
 }
@@ -5034,7 +5074,7 @@ var File_messages_rows_proto protoreflect.FileDescriptor
 const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"\x13messages/rows.proto\x12\n" +
-	"tiercel.v1\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x14messages/space.proto\"\xc0\x02\n" +
 	"\tBucketRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12&\n" +
 	"\x0fcreated_unix_ms\x18\x02 \x01(\x03R\rcreatedUnixMs\x12\x16\n" +
@@ -5077,7 +5117,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04part\x18\x04 \x01(\tR\x04part\"f\n" +
 	"\fListedUpload\x12*\n" +
 	"\x03ref\x18\x01 \x01(\v2\x18.tiercel.v1.MultipartRefR\x03ref\x12*\n" +
-	"\x03row\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRowR\x03row\"\xbf\x01\n" +
+	"\x03row\x18\x02 \x01(\v2\x18.tiercel.v1.MultipartRowR\x03row\"\xf1\x01\n" +
 	"\x06Extent\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
@@ -5087,7 +5127,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\frecord_bytes\x18\x04 \x01(\x04R\vrecordBytes\x12\x1d\n" +
 	"\n" +
 	"body_bytes\x18\x05 \x01(\x04R\tbodyBytes\x12#\n" +
-	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\"\xf2\a\n" +
+	"\rheader_crc32c\x18\x06 \x01(\aR\fheaderCrc32c\x120\n" +
+	"\bencoding\x18\a \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\"\xaa\b\n" +
 	"\aFileRow\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1d\n" +
 	"\n" +
@@ -5119,7 +5160,10 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x12charged_meta_bytes\x184 \x01(\x04R\x10chargedMetaBytes\x12#\n" +
 	"\rcharged_bytes\x183 \x01(\x04R\fchargedBytes\x12*\n" +
 	"\x04lock\x18< \x01(\v2\x16.tiercel.v1.ObjectLockR\x04lock\x12#\n" +
-	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x1a7\n" +
+	"\rshared_charge\x18= \x01(\x06R\fsharedCharge\x126\n" +
+	"\n" +
+	"encryption\x18\x17 \x01(\v2\x16.tiercel.v1.EncryptionR\n" +
+	"encryption\x1a7\n" +
 	"\tMetaEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcd\x01\n" +
@@ -5172,7 +5216,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x03row\x18\x03 \x01(\v2\x16.tiercel.v1.ReleaseRowR\x03row\x125\n" +
 	"\x05owner\x18\x04 \x01(\v2\x1f.tiercel.v1.ReleaseDirectoryRowR\x05owner\";\n" +
 	"\vManifestRow\x12,\n" +
-	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xaf\x02\n" +
+	"\aextents\x18\x01 \x03(\v2\x12.tiercel.v1.ExtentR\aextents\"\xcb\x02\n" +
 	"\fVolumeMember\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\x02 \x01(\x04R\n" +
@@ -5189,11 +5233,13 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"unreported\x18x \x01(\bR\n" +
 	"unreported\x12\x16\n" +
-	"\x06absent\x18y \x01(\bR\x06absent\"L\n" +
+	"\x06absent\x18y \x01(\bR\x06absent\x12\x1a\n" +
+	"\bfragment\x18\n" +
+	" \x01(\rR\bfragment\"L\n" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xa5\x06\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xbf\x06\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -5226,7 +5272,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05large\x18\x13 \x01(\bR\x05large\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
-	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\"\xf1\x02\n" +
+	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\x12\x18\n" +
+	"\aerasure\x18\x14 \x01(\rR\aerasure\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -5406,7 +5453,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x10leapt_to_unix_ms\x18\x10 \x01(\x03R\rleaptToUnixMs\"7\n" +
 	"\vVolumeRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x14\n" +
-	"\x05below\x18\x02 \x01(\x04R\x05below\"\xde\x18\n" +
+	"\x05below\x18\x02 \x01(\x04R\x05below\"\x89\x1a\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\xa1\x01\n" +
 	"\x1bbackground_bytes_per_second\x18\x02 \x01(\x04Bb\xe2\xf4\x18^\n" +
@@ -5448,7 +5495,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x15upload_expiry_seconds\x18[ \x01(\x04B\x8c\x01\xe2\xf4\x18\x87\x01\n" +
 	"\x1cuploads.expire_after_seconds\x12_A multipart upload that got no part for this long is aborted, and its space is freed; 0: never.\x1a\x06604800R\x13uploadExpirySeconds\x12\xd2\x01\n" +
 	"\x13backup_keep_seconds\x18\\ \x01(\x04B\xa1\x01\xe2\xf4\x18\x9c\x01\n" +
-	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\"\x97\x05\n" +
+	"\x13backup.keep_seconds\x12~How long a new backup stays restorable. Until then the space of the files in it is not freed; 0: no space is kept for backups.\x1a\x0586400R\x11backupKeepSeconds\x12\xa8\x01\n" +
+	"\x11erasure_min_bytes\x18] \x01(\x04B|\xe2\xf4\x18x\n" +
+	"\x18erasure.min_record_bytes\x12TRecords that are smaller than this stay replicated under a rule with erasure coding.\x1a\x06262144R\x0ferasureMinBytes\"\x97\x05\n" +
 	"\x06JobRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.tiercel.v1.JobKindR\x04kind\x12*\n" +
@@ -5677,11 +5726,13 @@ var file_messages_rows_proto_goTypes = []any{
 	(*ExpiredRow_Gap)(nil),       // 54: tiercel.v1.ExpiredRow.Gap
 	(*IdempotencyRow_Write)(nil), // 55: tiercel.v1.IdempotencyRow.Write
 	nil,                          // 56: tiercel.v1.CommandResult.DetailsEntry
-	(*Release)(nil),              // 57: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 58: tiercel.v1.ReleaseDirectoryRow
-	(*LifecycleTotals)(nil),      // 59: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 60: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 61: tiercel.v1.ChangeRelease
+	(*Encoding)(nil),             // 57: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 58: tiercel.v1.Encryption
+	(*Release)(nil),              // 59: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 60: tiercel.v1.ReleaseDirectoryRow
+	(*LifecycleTotals)(nil),      // 61: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 62: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 63: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -5689,67 +5740,69 @@ var file_messages_rows_proto_depIdxs = []int32{
 	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	14, // 5: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
-	52, // 6: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
-	16, // 7: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
-	19, // 8: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	17, // 9: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	53, // 10: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
-	19, // 11: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	57, // 12: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
-	19, // 13: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
-	20, // 14: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	58, // 15: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
-	14, // 16: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
-	0,  // 17: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
-	23, // 18: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
-	24, // 19: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	43, // 20: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	43, // 21: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	28, // 22: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	27, // 23: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	29, // 24: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 25: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	18, // 26: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	54, // 27: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	29, // 28: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	59, // 29: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	59, // 30: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	34, // 31: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	49, // 32: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	55, // 33: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 34: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	38, // 35: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 36: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 37: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	48, // 38: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	47, // 39: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	44, // 40: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	42, // 41: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	43, // 42: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	41, // 43: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	43, // 44: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	60, // 45: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	40, // 46: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 47: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 48: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	46, // 49: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	56, // 50: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	57, // 51: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 52: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	61, // 53: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	57, // 54: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 55: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 56: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	19, // 57: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	19, // 58: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	19, // 59: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	57, // 60: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	57, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	14, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
+	52, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
+	16, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
+	19, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	17, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
+	58, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	53, // 12: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
+	19, // 13: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
+	59, // 14: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	19, // 15: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
+	20, // 16: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
+	60, // 17: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	14, // 18: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
+	0,  // 19: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
+	23, // 20: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
+	24, // 21: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
+	43, // 22: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	43, // 23: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	28, // 24: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	27, // 25: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	29, // 26: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 27: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	18, // 28: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	54, // 29: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	29, // 30: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	61, // 31: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	61, // 32: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	34, // 33: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	49, // 34: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	55, // 35: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 36: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	38, // 37: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 38: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 39: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	48, // 40: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	47, // 41: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	44, // 42: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	42, // 43: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	43, // 44: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	41, // 45: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	43, // 46: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	62, // 47: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	40, // 48: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 49: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 50: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	46, // 51: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	56, // 52: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	59, // 53: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 54: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	63, // 55: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	59, // 56: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 57: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 58: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	19, // 59: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	19, // 60: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	19, // 61: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	59, // 62: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5757,6 +5810,7 @@ func file_messages_rows_proto_init() {
 	if File_messages_rows_proto != nil {
 		return
 	}
+	file_messages_encoding_proto_init()
 	file_messages_lifecycle_proto_init()
 	file_messages_options_proto_init()
 	file_messages_releases_proto_init()

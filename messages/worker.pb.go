@@ -101,6 +101,8 @@ type AppendItem struct {
 	Part          uint32                 `protobuf:"varint,6,opt,name=part,proto3" json:"part,omitempty"`
 	Parts         uint32                 `protobuf:"varint,7,opt,name=parts,proto3" json:"parts,omitempty"`
 	Body          []byte                 `protobuf:"bytes,8,opt,name=body,proto3" json:"body,omitempty"`
+	Encoding      *Encoding              `protobuf:"bytes,9,opt,name=encoding,proto3" json:"encoding,omitempty"`
+	Checksums     *FragmentChecksums     `protobuf:"bytes,10,opt,name=checksums,proto3" json:"checksums,omitempty"` // primary -> follower of a coded volume: body is the follower's fragment
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -187,6 +189,20 @@ func (x *AppendItem) GetParts() uint32 {
 func (x *AppendItem) GetBody() []byte {
 	if x != nil {
 		return x.Body
+	}
+	return nil
+}
+
+func (x *AppendItem) GetEncoding() *Encoding {
+	if x != nil {
+		return x.Encoding
+	}
+	return nil
+}
+
+func (x *AppendItem) GetChecksums() *FragmentChecksums {
+	if x != nil {
+		return x.Checksums
 	}
 	return nil
 }
@@ -503,6 +519,8 @@ type VolumeReport struct {
 	Suspect       string                 `protobuf:"bytes,12,opt,name=suspect,proto3" json:"suspect,omitempty"`     // the member that made it stop, empty: none
 	Followers     []*FollowerLag         `protobuf:"bytes,13,rep,name=followers,proto3" json:"followers,omitempty"` // on the primary
 	Sealed        bool                   `protobuf:"varint,14,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,15,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Fragment      uint32                 `protobuf:"varint,16,opt,name=fragment,proto3" json:"fragment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -633,6 +651,20 @@ func (x *VolumeReport) GetSealed() bool {
 		return x.Sealed
 	}
 	return false
+}
+
+func (x *VolumeReport) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *VolumeReport) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
 }
 
 type FollowerLag struct {
@@ -1144,6 +1176,7 @@ type OpenVolume struct {
 	ReplicaGen    uint64                 `protobuf:"varint,5,opt,name=replica_gen,json=replicaGen,proto3" json:"replica_gen,omitempty"`
 	Start         uint64                 `protobuf:"varint,6,opt,name=start,proto3" json:"start,omitempty"`
 	Members       []string               `protobuf:"bytes,7,rep,name=members,proto3" json:"members,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,8,opt,name=erasure,proto3" json:"erasure,omitempty"` // members[i] has fragment i
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1225,6 +1258,13 @@ func (x *OpenVolume) GetMembers() []string {
 		return x.Members
 	}
 	return nil
+}
+
+func (x *OpenVolume) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
 }
 
 type OpenVolumeReply struct {
@@ -1483,8 +1523,13 @@ type SettleVolume struct {
 	Replace         bool                   `protobuf:"varint,10,opt,name=replace,proto3" json:"replace,omitempty"`
 	GenerationStart uint64                 `protobuf:"varint,11,opt,name=generation_start,json=generationStart,proto3" json:"generation_start,omitempty"` // a copy of the generation before holds the bytes up to there
 	KeepTailBelow   uint64                 `protobuf:"varint,120,opt,name=keep_tail_below,json=keepTailBelow,proto3" json:"keep_tail_below,omitempty"`    // a longer copy with a lower replica generation is not trimmed: the order fails
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Of a coded volume. The sources have the same fragment. If none of them delivers, it is rebuilt from the holders:
+	// all members that may have records, the best first. A rebuild requests bandwidth for all bytes that it fetches.
+	Erasure       uint32            `protobuf:"varint,12,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Fragment      uint32            `protobuf:"varint,13,opt,name=fragment,proto3" json:"fragment,omitempty"`
+	Holders       []*FragmentHolder `protobuf:"bytes,14,rep,name=holders,proto3" json:"holders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SettleVolume) Reset() {
@@ -1601,6 +1646,27 @@ func (x *SettleVolume) GetKeepTailBelow() uint64 {
 	return 0
 }
 
+func (x *SettleVolume) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *SettleVolume) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
+}
+
+func (x *SettleVolume) GetHolders() []*FragmentHolder {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
+}
+
 type SettleVolumeReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1711,12 +1777,15 @@ func (x *SettleVolumeReply) GetIntact() bool {
 
 // Raw bytes of a volume, for settling: worker -> worker, the answer by bulk.
 type ReadVolume struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Volume        uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
-	Generation    uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
-	Offset        uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Volume     uint64                 `protobuf:"varint,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Offset     uint64                 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	Bytes      uint64                 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Fragment   uint32                 `protobuf:"varint,6,opt,name=fragment,proto3" json:"fragment,omitempty"` // that the copy must have
+	// Not 0: return only the header of the record that contains offset, and search for it from this record on.
+	HeaderFrom    uint64 `protobuf:"varint,7,opt,name=header_from,json=headerFrom,proto3" json:"header_from,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1782,6 +1851,20 @@ func (x *ReadVolume) GetOffset() uint64 {
 func (x *ReadVolume) GetBytes() uint64 {
 	if x != nil {
 		return x.Bytes
+	}
+	return 0
+}
+
+func (x *ReadVolume) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
+}
+
+func (x *ReadVolume) GetHeaderFrom() uint64 {
+	if x != nil {
+		return x.HeaderFrom
 	}
 	return 0
 }
@@ -2761,7 +2844,7 @@ func (x *SettingsChanged) GetSettings() *Settings {
 	return nil
 }
 
-// Content bytes [from, to) of an extent, verified: any edge -> worker, the answer
+// Bytes [from, to) of the body of a record, verified: any edge -> worker, the answer
 // by bulk. unavailable with details["reason"]="behind": this copy does not cover it.
 type ReadExtent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2771,6 +2854,7 @@ type ReadExtent struct {
 	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`
 	Aside         bool                   `protobuf:"varint,5,opt,name=aside,proto3" json:"aside,omitempty"`                         // a quarantined copy is acceptable
 	WithName      bool                   `protobuf:"varint,120,opt,name=with_name,json=withName,proto3" json:"with_name,omitempty"` // the reply has the tenant, path and part from the record's header
+	Fragment      *uint32                `protobuf:"varint,6,opt,name=fragment,proto3,oneof" json:"fragment,omitempty"`             // of a coded record: [from, to) are whole blocks of this fragment
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2847,17 +2931,27 @@ func (x *ReadExtent) GetWithName() bool {
 	return false
 }
 
+func (x *ReadExtent) GetFragment() uint32 {
+	if x != nil && x.Fragment != nil {
+		return *x.Fragment
+	}
+	return 0
+}
+
 type ReadExtentReply struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Body          []byte                 `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
-	Error         *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
-	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
-	Tenant        string                 `protobuf:"bytes,120,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,121,opt,name=path,proto3" json:"path,omitempty"`
-	Part          uint32                 `protobuf:"varint,122,opt,name=part,proto3" json:"part,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Body   []byte                 `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
+	Error  *Error                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Node   string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Tenant string                 `protobuf:"bytes,120,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path   string                 `protobuf:"bytes,121,opt,name=path,proto3" json:"path,omitempty"`
+	Part   uint32                 `protobuf:"varint,122,opt,name=part,proto3" json:"part,omitempty"`
+	// Of a fragment, as in erasure.Piece.
+	BlockChecksums []byte   `protobuf:"bytes,5,opt,name=block_checksums,json=blockChecksums,proto3" json:"block_checksums,omitempty"`
+	DamagedBlocks  []uint32 `protobuf:"varint,6,rep,packed,name=damaged_blocks,json=damagedBlocks,proto3" json:"damaged_blocks,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReadExtentReply) Reset() {
@@ -2939,17 +3033,34 @@ func (x *ReadExtentReply) GetPart() uint32 {
 	return 0
 }
 
+func (x *ReadExtentReply) GetBlockChecksums() []byte {
+	if x != nil {
+		return x.BlockChecksums
+	}
+	return nil
+}
+
+func (x *ReadExtentReply) GetDamagedBlocks() []uint32 {
+	if x != nil {
+		return x.DamagedBlocks
+	}
+	return nil
+}
+
 // Compactor -> worker: read a record from one copy, and append it to an open volume. The header's budget is the timeout
 // of the read.
 type CopyRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	Extent        *Extent                `protobuf:"bytes,2,opt,name=extent,proto3" json:"extent,omitempty"`
-	Source        string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
-	Tenant        string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Path          string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"` // empty: the name and the part in the record's header
-	Volume        uint64                 `protobuf:"varint,6,opt,name=volume,proto3" json:"volume,omitempty"`
-	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"` // the receiver is its primary
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Header     *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	Extent     *Extent                `protobuf:"bytes,2,opt,name=extent,proto3" json:"extent,omitempty"`
+	Source     string                 `protobuf:"bytes,3,opt,name=source,proto3" json:"source,omitempty"`
+	Tenant     string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Path       string                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"` // empty: the name and the part in the record's header
+	Volume     uint64                 `protobuf:"varint,6,opt,name=volume,proto3" json:"volume,omitempty"`
+	Generation uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"` // the receiver is its primary
+	// If the record is in a coded volume, it is read from these holders, the best first. source is only echoed.
+	Erasure       uint32            `protobuf:"varint,8,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Holders       []*FragmentHolder `protobuf:"bytes,9,rep,name=holders,proto3" json:"holders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3031,6 +3142,20 @@ func (x *CopyRecord) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *CopyRecord) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *CopyRecord) GetHolders() []*FragmentHolder {
+	if x != nil {
+		return x.Holders
+	}
+	return nil
 }
 
 type CopyRecordReply struct {
@@ -3344,14 +3469,14 @@ var File_messages_worker_proto protoreflect.FileDescriptor
 const file_messages_worker_proto_rawDesc = "" +
 	"\n" +
 	"\x15messages/worker.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\xa1\x01\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/options.proto\x1a\x13messages/rows.proto\x1a\x14messages/watch.proto\"\xa1\x01\n" +
 	"\rAppendRecords\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12,\n" +
-	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xc0\x01\n" +
+	"\x05items\x18\x04 \x03(\v2\x16.tiercel.v1.AppendItemR\x05items\"\xaf\x02\n" +
 	"\n" +
 	"AppendItem\x12\x12\n" +
 	"\x04item\x18\x01 \x01(\x04R\x04item\x12\x16\n" +
@@ -3361,7 +3486,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\bsequence\x18\x05 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04part\x18\x06 \x01(\rR\x04part\x12\x14\n" +
 	"\x05parts\x18\a \x01(\rR\x05parts\x12\x12\n" +
-	"\x04body\x18\b \x01(\fR\x04body\"\x88\x01\n" +
+	"\x04body\x18\b \x01(\fR\x04body\x120\n" +
+	"\bencoding\x18\t \x01(\v2\x14.tiercel.v1.EncodingR\bencoding\x12;\n" +
+	"\tchecksums\x18\n" +
+	" \x01(\v2\x1d.tiercel.v1.FragmentChecksumsR\tchecksums\"\x88\x01\n" +
 	"\x12AppendRecordsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12.\n" +
@@ -3385,7 +3513,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\bcapacity\x18\x04 \x01(\v2\x1a.tiercel.v1.CapacityReportR\bcapacity\x12 \n" +
 	"\vincarnation\x18\x05 \x01(\x04R\vincarnation\x12'\n" +
 	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
-	"\x04more\x18\a \x01(\bR\x04more\"\x8e\x03\n" +
+	"\x04more\x18\a \x01(\bR\x04more\"\xc4\x03\n" +
 	"\fVolumeReport\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\x04R\x06volume\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x1e\n" +
@@ -3404,7 +3532,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04full\x18\v \x01(\bR\x04full\x12\x18\n" +
 	"\asuspect\x18\f \x01(\tR\asuspect\x125\n" +
 	"\tfollowers\x18\r \x03(\v2\x17.tiercel.v1.FollowerLagR\tfollowers\x12\x16\n" +
-	"\x06sealed\x18\x0e \x01(\bR\x06sealed\"U\n" +
+	"\x06sealed\x18\x0e \x01(\bR\x06sealed\x12\x18\n" +
+	"\aerasure\x18\x0f \x01(\rR\aerasure\x12\x1a\n" +
+	"\bfragment\x18\x10 \x01(\rR\bfragment\"U\n" +
 	"\vFollowerLag\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tlag_bytes\x18\x02 \x01(\x04R\blagBytes\x12\x15\n" +
@@ -3457,7 +3587,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\tSlowDisks\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\")\n" +
 	"\vWrongClocks\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xd5\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"\xef\x01\n" +
 	"\n" +
 	"OpenVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
@@ -3469,7 +3599,8 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\vreplica_gen\x18\x05 \x01(\x04R\n" +
 	"replicaGen\x12\x14\n" +
 	"\x05start\x18\x06 \x01(\x04R\x05start\x12\x18\n" +
-	"\amembers\x18\a \x03(\tR\amembers\"\xb2\x01\n" +
+	"\amembers\x18\a \x03(\tR\amembers\x12\x18\n" +
+	"\aerasure\x18\b \x01(\rR\aerasure\"\xb2\x01\n" +
 	"\x0fOpenVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -3495,7 +3626,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
 	"\x04node\x18\a \x01(\tR\x04node\x12\x1f\n" +
 	"\vreplica_gen\x18\b \x01(\x04R\n" +
-	"replicaGen\"\xf7\x02\n" +
+	"replicaGen\"\xe3\x03\n" +
 	"\fSettleVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x12\n" +
@@ -3513,7 +3644,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\areplace\x18\n" +
 	" \x01(\bR\areplace\x12)\n" +
 	"\x10generation_start\x18\v \x01(\x04R\x0fgenerationStart\x12&\n" +
-	"\x0fkeep_tail_below\x18x \x01(\x04R\rkeepTailBelow\"\x97\x02\n" +
+	"\x0fkeep_tail_below\x18x \x01(\x04R\rkeepTailBelow\x12\x18\n" +
+	"\aerasure\x18\f \x01(\rR\aerasure\x12\x1a\n" +
+	"\bfragment\x18\r \x01(\rR\bfragment\x124\n" +
+	"\aholders\x18\x0e \x03(\v2\x1a.tiercel.v1.FragmentHolderR\aholders\"\x97\x02\n" +
 	"\x11SettleVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x1e\n" +
@@ -3526,7 +3660,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x03end\x18\x06 \x01(\x04R\x03end\x12\x16\n" +
 	"\x06digest\x18\a \x01(\fR\x06digest\x12'\n" +
 	"\x05error\x18\b \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x16\n" +
-	"\x06intact\x18\t \x01(\bR\x06intact\"\x9e\x01\n" +
+	"\x06intact\x18\t \x01(\bR\x06intact\"\xdb\x01\n" +
 	"\n" +
 	"ReadVolume\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
@@ -3535,7 +3669,10 @@ const file_messages_worker_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\x04R\n" +
 	"generation\x12\x16\n" +
 	"\x06offset\x18\x04 \x01(\x04R\x06offset\x12\x14\n" +
-	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\"\xc8\x01\n" +
+	"\x05bytes\x18\x05 \x01(\x04R\x05bytes\x12\x1a\n" +
+	"\bfragment\x18\x06 \x01(\rR\bfragment\x12\x1f\n" +
+	"\vheader_from\x18\a \x01(\x04R\n" +
+	"headerFrom\"\xc8\x01\n" +
 	"\x0fReadVolumeReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\x04R\x06volume\x12\x16\n" +
@@ -3632,7 +3769,7 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\adamaged\x18\b \x01(\x04R\adamaged\x12\x1a\n" +
 	"\bfinished\x18\t \x01(\bR\bfinished\"C\n" +
 	"\x0fSettingsChanged\x120\n" +
-	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\"\xbb\x01\n" +
+	"\bsettings\x18\x01 \x01(\v2\x14.tiercel.v1.SettingsR\bsettings\"\xe9\x01\n" +
 	"\n" +
 	"ReadExtent\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
@@ -3640,7 +3777,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05aside\x18\x05 \x01(\bR\x05aside\x12\x1b\n" +
-	"\twith_name\x18x \x01(\bR\bwithName\"\xce\x01\n" +
+	"\twith_name\x18x \x01(\bR\bwithName\x12\x1f\n" +
+	"\bfragment\x18\x06 \x01(\rH\x00R\bfragment\x88\x01\x01B\v\n" +
+	"\t_fragment\"\x9e\x02\n" +
 	"\x0fReadExtentReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\x12'\n" +
@@ -3648,7 +3787,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
 	"\x06tenant\x18x \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18y \x01(\tR\x04path\x12\x12\n" +
-	"\x04part\x18z \x01(\rR\x04part\"\xe0\x01\n" +
+	"\x04part\x18z \x01(\rR\x04part\x12'\n" +
+	"\x0fblock_checksums\x18\x05 \x01(\fR\x0eblockChecksums\x12%\n" +
+	"\x0edamaged_blocks\x18\x06 \x03(\rR\rdamagedBlocks\"\xb0\x02\n" +
 	"\n" +
 	"CopyRecord\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12*\n" +
@@ -3659,7 +3800,9 @@ const file_messages_worker_proto_rawDesc = "" +
 	"\x06volume\x18\x06 \x01(\x04R\x06volume\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\xe1\x01\n" +
+	"generation\x12\x18\n" +
+	"\aerasure\x18\b \x01(\rR\aerasure\x124\n" +
+	"\aholders\x18\t \x03(\v2\x1a.tiercel.v1.FragmentHolderR\aholders\"\xe1\x01\n" +
 	"\x0fCopyRecordReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12'\n" +
@@ -3738,67 +3881,74 @@ var file_messages_worker_proto_goTypes = []any{
 	(*VolumeFilled)(nil),           // 38: tiercel.v1.VolumeFilled
 	(*ScanVolumeReply_Record)(nil), // 39: tiercel.v1.ScanVolumeReply.Record
 	(*Header)(nil),                 // 40: tiercel.v1.Header
-	(*Error)(nil),                  // 41: tiercel.v1.Error
-	(*Extent)(nil),                 // 42: tiercel.v1.Extent
-	(*Warning)(nil),                // 43: tiercel.v1.Warning
-	(*Settings)(nil),               // 44: tiercel.v1.Settings
+	(*Encoding)(nil),               // 41: tiercel.v1.Encoding
+	(*FragmentChecksums)(nil),      // 42: tiercel.v1.FragmentChecksums
+	(*Error)(nil),                  // 43: tiercel.v1.Error
+	(*Extent)(nil),                 // 44: tiercel.v1.Extent
+	(*Warning)(nil),                // 45: tiercel.v1.Warning
+	(*FragmentHolder)(nil),         // 46: tiercel.v1.FragmentHolder
+	(*Settings)(nil),               // 47: tiercel.v1.Settings
 }
 var file_messages_worker_proto_depIdxs = []int32{
 	40, // 0: tiercel.v1.AppendRecords.header:type_name -> tiercel.v1.Header
 	1,  // 1: tiercel.v1.AppendRecords.items:type_name -> tiercel.v1.AppendItem
-	40, // 2: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
-	3,  // 3: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
-	41, // 4: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
-	42, // 5: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
-	40, // 6: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
-	40, // 7: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
-	6,  // 8: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
-	8,  // 9: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
-	41, // 10: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
-	7,  // 11: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
-	43, // 12: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
-	9,  // 13: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
-	40, // 14: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
-	40, // 15: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
-	41, // 16: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 17: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
-	40, // 18: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
-	41, // 19: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 20: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
-	40, // 21: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
-	41, // 22: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 23: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
-	40, // 24: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
-	41, // 25: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
-	40, // 26: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
-	40, // 27: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
-	41, // 28: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
-	39, // 29: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
-	40, // 30: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
-	40, // 31: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
-	41, // 32: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
-	40, // 33: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
-	40, // 34: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
-	41, // 35: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
-	40, // 36: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
-	40, // 37: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
-	41, // 38: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
-	44, // 39: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
-	40, // 40: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
-	42, // 41: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
-	40, // 42: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
-	41, // 43: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
-	40, // 44: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
-	42, // 45: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
-	40, // 46: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
-	41, // 47: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
-	42, // 48: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
-	42, // 49: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
-	50, // [50:50] is the sub-list for method output_type
-	50, // [50:50] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	41, // 2: tiercel.v1.AppendItem.encoding:type_name -> tiercel.v1.Encoding
+	42, // 3: tiercel.v1.AppendItem.checksums:type_name -> tiercel.v1.FragmentChecksums
+	40, // 4: tiercel.v1.AppendRecordsReply.header:type_name -> tiercel.v1.Header
+	3,  // 5: tiercel.v1.AppendRecordsReply.items:type_name -> tiercel.v1.AppendedItem
+	43, // 6: tiercel.v1.AppendedItem.error:type_name -> tiercel.v1.Error
+	44, // 7: tiercel.v1.AppendedItem.extent:type_name -> tiercel.v1.Extent
+	40, // 8: tiercel.v1.ReportVolumes.header:type_name -> tiercel.v1.Header
+	40, // 9: tiercel.v1.ReportVolumesReply.header:type_name -> tiercel.v1.Header
+	6,  // 10: tiercel.v1.ReportVolumesReply.volumes:type_name -> tiercel.v1.VolumeReport
+	8,  // 11: tiercel.v1.ReportVolumesReply.capacity:type_name -> tiercel.v1.CapacityReport
+	43, // 12: tiercel.v1.ReportVolumesReply.error:type_name -> tiercel.v1.Error
+	7,  // 13: tiercel.v1.VolumeReport.followers:type_name -> tiercel.v1.FollowerLag
+	45, // 14: tiercel.v1.CapacityReport.warnings:type_name -> tiercel.v1.Warning
+	9,  // 15: tiercel.v1.CapacityReport.metadata_room:type_name -> tiercel.v1.MetadataRoom
+	40, // 16: tiercel.v1.OpenVolume.header:type_name -> tiercel.v1.Header
+	40, // 17: tiercel.v1.OpenVolumeReply.header:type_name -> tiercel.v1.Header
+	43, // 18: tiercel.v1.OpenVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 19: tiercel.v1.FenceVolume.header:type_name -> tiercel.v1.Header
+	40, // 20: tiercel.v1.FenceVolumeReply.header:type_name -> tiercel.v1.Header
+	43, // 21: tiercel.v1.FenceVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 22: tiercel.v1.SettleVolume.header:type_name -> tiercel.v1.Header
+	46, // 23: tiercel.v1.SettleVolume.holders:type_name -> tiercel.v1.FragmentHolder
+	40, // 24: tiercel.v1.SettleVolumeReply.header:type_name -> tiercel.v1.Header
+	43, // 25: tiercel.v1.SettleVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 26: tiercel.v1.ReadVolume.header:type_name -> tiercel.v1.Header
+	40, // 27: tiercel.v1.ReadVolumeReply.header:type_name -> tiercel.v1.Header
+	43, // 28: tiercel.v1.ReadVolumeReply.error:type_name -> tiercel.v1.Error
+	40, // 29: tiercel.v1.ScanVolume.header:type_name -> tiercel.v1.Header
+	40, // 30: tiercel.v1.ScanVolumeReply.header:type_name -> tiercel.v1.Header
+	43, // 31: tiercel.v1.ScanVolumeReply.error:type_name -> tiercel.v1.Error
+	39, // 32: tiercel.v1.ScanVolumeReply.records:type_name -> tiercel.v1.ScanVolumeReply.Record
+	40, // 33: tiercel.v1.DropCopy.header:type_name -> tiercel.v1.Header
+	40, // 34: tiercel.v1.DropCopyReply.header:type_name -> tiercel.v1.Header
+	43, // 35: tiercel.v1.DropCopyReply.error:type_name -> tiercel.v1.Error
+	40, // 36: tiercel.v1.VerifyCopy.header:type_name -> tiercel.v1.Header
+	40, // 37: tiercel.v1.VerifyCopyReply.header:type_name -> tiercel.v1.Header
+	43, // 38: tiercel.v1.VerifyCopyReply.error:type_name -> tiercel.v1.Error
+	40, // 39: tiercel.v1.ScrubCopies.header:type_name -> tiercel.v1.Header
+	40, // 40: tiercel.v1.ScrubCopiesReply.header:type_name -> tiercel.v1.Header
+	43, // 41: tiercel.v1.ScrubCopiesReply.error:type_name -> tiercel.v1.Error
+	47, // 42: tiercel.v1.SettingsChanged.settings:type_name -> tiercel.v1.Settings
+	40, // 43: tiercel.v1.ReadExtent.header:type_name -> tiercel.v1.Header
+	44, // 44: tiercel.v1.ReadExtent.extent:type_name -> tiercel.v1.Extent
+	40, // 45: tiercel.v1.ReadExtentReply.header:type_name -> tiercel.v1.Header
+	43, // 46: tiercel.v1.ReadExtentReply.error:type_name -> tiercel.v1.Error
+	40, // 47: tiercel.v1.CopyRecord.header:type_name -> tiercel.v1.Header
+	44, // 48: tiercel.v1.CopyRecord.extent:type_name -> tiercel.v1.Extent
+	46, // 49: tiercel.v1.CopyRecord.holders:type_name -> tiercel.v1.FragmentHolder
+	40, // 50: tiercel.v1.CopyRecordReply.header:type_name -> tiercel.v1.Header
+	43, // 51: tiercel.v1.CopyRecordReply.error:type_name -> tiercel.v1.Error
+	44, // 52: tiercel.v1.CopyRecordReply.extent:type_name -> tiercel.v1.Extent
+	44, // 53: tiercel.v1.ScanVolumeReply.Record.extent:type_name -> tiercel.v1.Extent
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_messages_worker_proto_init() }
@@ -3806,10 +3956,12 @@ func file_messages_worker_proto_init() {
 	if File_messages_worker_proto != nil {
 		return
 	}
+	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
 	file_messages_options_proto_init()
 	file_messages_rows_proto_init()
 	file_messages_watch_proto_init()
+	file_messages_worker_proto_msgTypes[33].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -172,7 +172,7 @@ func (g *Gateway) onBegun(ctx *runtime.Context, m *messages.BeginReply) {
 		g.to(ctx, o, appending)
 		b.Items = append(b.Items, &messages.AppendItem{
 			Item: o.id, Tenant: o.file.Tenant, Path: o.file.Path, Session: g.session, Sequence: o.id,
-			Part: uint32(o.part), Body: o.body,
+			Part: uint32(o.part), Body: o.body, Encoding: o.encoding,
 		})
 	}
 	for _, t := range order {

@@ -33,10 +33,11 @@ type op struct {
 
 	file     *messages.FileAttributes
 	body     []byte
-	content  bool      // has a body to append, even an empty one
-	small    bool      // a small put that came alone: it may wait for others
-	began    time.Time // when it last asked for a volume
-	volume   uint64    // granted
+	encoding *messages.Encoding // of body
+	content  bool               // has a body to append, even an empty one
+	small    bool               // a small put that came alone: it may wait for others
+	began    time.Time          // when it last asked for a volume
+	volume   uint64             // granted
 	avoid    []uint64
 	appends  int // times the body was handed to a volume
 	extent   *messages.Extent

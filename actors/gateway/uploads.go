@@ -130,7 +130,7 @@ func (g *Gateway) flushOpens(ctx *runtime.Context) {
 }
 
 func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
-	o := &op{body: m.Body, content: true, part: m.Part, reply: replyPart}
+	o := &op{body: m.Body, encoding: m.Encoding, content: true, part: m.Part, reply: replyPart}
 	u, err := g.uploadOf(m.Upload)
 	switch {
 	case err != nil:

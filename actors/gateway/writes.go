@@ -27,7 +27,7 @@ func (g *Gateway) onPut(ctx *runtime.Context, m *messages.Put) {
 // newPut creates the op for a Put and validates it. The caller sets op.reply.
 func newPut(m *messages.Put) (*op, error) {
 	key, shares := m.GetIdempotencyKey(), m.GetShares()
-	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), content: shares == nil}
+	o := &op{file: cloneAttributes(m.GetFile()), body: m.GetBody(), encoding: m.GetEncoding(), content: shares == nil}
 	o.lanes = []string{lane(o.file.GetTenant(), o.file.GetPath())}
 	o.build = func(o *op) *messages.Command {
 		put := &messages.PutFile{File: o.file, Shares: shares}

@@ -39,6 +39,10 @@ type PutRequest struct {
 	// Placed is the tier that the content gets if Tier is unset, in place of the path's; 0: the path's. It is for
 	// parts of a file that will be at another path.
 	Placed Tier
+	// FinalPath is the path whose encoding rule applies to a part; empty: Path.
+	FinalPath string
+	// Encryption is what the client asks for. Without a mode, the rule of the path decides.
+	Encryption Encryption
 	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
 	// written to disk.
 	Digest hash.Hash

@@ -9,6 +9,7 @@ type Config struct {
 	Backup                   ConfigBackup     `json:"backup"`
 	Compaction               ConfigCompaction `json:"compaction"`
 	Disk                     ConfigDisk       `json:"disk"`
+	Erasure                  ConfigErasure    `json:"erasure"`
 	// Bytes per second that one node receives for jobs, or reads to verify a copy before
 	// another is deleted; 0: no limit.
 	NodeBackgroundBytesPerSecond int64           `json:"node_background_bytes_per_second"`
@@ -99,4 +100,10 @@ type ConfigBackup struct {
 	// How long a new backup stays restorable. Until then the space of the files in it is not
 	// freed; 0: no space is kept for backups.
 	KeepSeconds int64 `json:"keep_seconds"`
+}
+
+// ConfigErasure has the settings below erasure.
+type ConfigErasure struct {
+	// Records that are smaller than this stay replicated under a rule with erasure coding.
+	MinRecordBytes int64 `json:"min_record_bytes"`
 }
