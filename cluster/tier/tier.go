@@ -115,6 +115,13 @@ func Wanted(rows []*messages.TierRow, tier model.Tier, replicationFactor int) in
 	return Copies(tier, replicationFactor)
 }
 
+// AllowsScheme reports whether a tier's records may be coded with a scheme. The scheme must survive as many lost hosts
+// as the tier's copies do. Tier 3 is never coded. It is false for model.Replicated.
+func AllowsScheme(rows []*messages.TierRow, tier model.Tier, replicationFactor int, s model.Scheme) bool {
+	return s.Valid() && tier.Valid() && tier != model.TierRebuildable &&
+		s.Parity() >= Wanted(rows, tier, replicationFactor)-1
+}
+
 // WantedOf returns how many copies a volume should have, capped by the licence under which it was created.
 func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFactor int) int {
 	wanted := Wanted(rows, model.Tier(row.GetTier()), replicationFactor)
