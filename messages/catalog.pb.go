@@ -80,42 +80,44 @@ type List_Of int32
 
 const (
 	List_FILES               List_Of = 0
-	List_VERSIONS            List_Of = 1  // all versions and delete markers, those of a path newest first
-	List_MOMENT              List_Of = 2  // the versions that were current at at_unix_us
-	List_RULES               List_Of = 3  // no files, but the versioning rules that apply at and below the prefix
-	List_BUCKETS             List_Of = 70 // no files, but the buckets whose names have the prefix
-	List_UPLOADS             List_Of = 71 // no files, but the uploads of upload.bucket, or without `upload` all
-	List_PARTS               List_Of = 72 // the parts of `upload`, with their names as paths
-	List_LIFECYCLE           List_Of = 4  // no files, but the lifecycle rules whose prefix begins with this one
-	List_EFFECT              List_Of = 5  // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
-	List_DUE_MOVES           List_Of = 6  // of all tenants; rejected immediately (no_master) unless this node is the master
-	List_STAGINGS            List_Of = 80 // no files, but as prefixes the addresses of the staging areas below the prefix
-	List_RELEASES            List_Of = 7  // no files, but all releases of the directory `prefix`, newest first
-	List_RELEASE             List_Of = 8  // no files, but `release` of the deepest directory above `prefix` that has it
-	List_RELEASE_FILES       List_Of = 9  // the files of `release` of release_directory, with the paths that users see
-	List_RELEASE_DIRECTORIES List_Of = 10 // no files, but as prefixes the first directories with releases at and below the prefix
-	List_RELEASE_ROWS        List_Of = 11 // no files, but the release rows of all directories
+	List_VERSIONS            List_Of = 1   // all versions and delete markers, those of a path newest first
+	List_MOMENT              List_Of = 2   // the versions that were current at at_unix_us
+	List_RULES               List_Of = 3   // no files, but the versioning rules that apply at and below the prefix
+	List_BUCKETS             List_Of = 70  // no files, but the buckets whose names have the prefix
+	List_UPLOADS             List_Of = 71  // no files, but the uploads of upload.bucket, or without `upload` all
+	List_PARTS               List_Of = 72  // the parts of `upload`, with their names as paths
+	List_LIFECYCLE           List_Of = 4   // no files, but the lifecycle rules whose prefix begins with this one
+	List_EFFECT              List_Of = 5   // no files, but the effect of the lifecycle rules as they would be after `lifecycle`
+	List_DUE_MOVES           List_Of = 6   // of all tenants; rejected immediately (no_master) unless this node is the master
+	List_STAGINGS            List_Of = 80  // no files, but as prefixes the addresses of the staging areas below the prefix
+	List_RELEASES            List_Of = 7   // no files, but all releases of the directory `prefix`, newest first
+	List_RELEASE             List_Of = 8   // no files, but `release` of the deepest directory above `prefix` that has it
+	List_RELEASE_FILES       List_Of = 9   // the files of `release` of release_directory, with the paths that users see
+	List_RELEASE_DIRECTORIES List_Of = 10  // no files, but as prefixes the first directories with releases at and below the prefix
+	List_RELEASE_ROWS        List_Of = 11  // no files, but the release rows of all directories
+	List_ENCODING            List_Of = 230 // no files, but all encoding rules; with `encoding`, as they would be after it
 )
 
 // Enum value maps for List_Of.
 var (
 	List_Of_name = map[int32]string{
-		0:  "FILES",
-		1:  "VERSIONS",
-		2:  "MOMENT",
-		3:  "RULES",
-		70: "BUCKETS",
-		71: "UPLOADS",
-		72: "PARTS",
-		4:  "LIFECYCLE",
-		5:  "EFFECT",
-		6:  "DUE_MOVES",
-		80: "STAGINGS",
-		7:  "RELEASES",
-		8:  "RELEASE",
-		9:  "RELEASE_FILES",
-		10: "RELEASE_DIRECTORIES",
-		11: "RELEASE_ROWS",
+		0:   "FILES",
+		1:   "VERSIONS",
+		2:   "MOMENT",
+		3:   "RULES",
+		70:  "BUCKETS",
+		71:  "UPLOADS",
+		72:  "PARTS",
+		4:   "LIFECYCLE",
+		5:   "EFFECT",
+		6:   "DUE_MOVES",
+		80:  "STAGINGS",
+		7:   "RELEASES",
+		8:   "RELEASE",
+		9:   "RELEASE_FILES",
+		10:  "RELEASE_DIRECTORIES",
+		11:  "RELEASE_ROWS",
+		230: "ENCODING",
 	}
 	List_Of_value = map[string]int32{
 		"FILES":               0,
@@ -134,6 +136,7 @@ var (
 		"RELEASE_FILES":       9,
 		"RELEASE_DIRECTORIES": 10,
 		"RELEASE_ROWS":        11,
+		"ENCODING":            230,
 	}
 )
 
@@ -660,6 +663,7 @@ type List struct {
 	OnePath          bool          `protobuf:"varint,11,opt,name=one_path,json=onePath,proto3" json:"one_path,omitempty"`                  // of VERSIONS and a MOMENT: the prefix is the whole path
 	DirectoryFile    string        `protobuf:"bytes,10,opt,name=directory_file,json=directoryFile,proto3" json:"directory_file,omitempty"` // a file of this name is listed as its directory, "/a/b/", and in that place
 	Lifecycle        *SetLifecycle `protobuf:"bytes,12,opt,name=lifecycle,proto3" json:"lifecycle,omitempty"`
+	Encoding         *SetEncoding  `protobuf:"bytes,230,opt,name=encoding,proto3" json:"encoding,omitempty"`
 	Release          string        `protobuf:"bytes,13,opt,name=release,proto3" json:"release,omitempty"`                                           // a name, "latest" or an id
 	ReleaseDirectory string        `protobuf:"bytes,14,opt,name=release_directory,json=releaseDirectory,proto3" json:"release_directory,omitempty"` // with RELEASE: only this directory is searched
 	unknownFields    protoimpl.UnknownFields
@@ -787,6 +791,13 @@ func (x *List) GetLifecycle() *SetLifecycle {
 	return nil
 }
 
+func (x *List) GetEncoding() *SetEncoding {
+	if x != nil {
+		return x.Encoding
+	}
+	return nil
+}
+
 func (x *List) GetRelease() string {
 	if x != nil {
 		return x.Release
@@ -821,6 +832,7 @@ type ListReply struct {
 	Moves         []*DueMove       `protobuf:"bytes,12,rep,name=moves,proto3" json:"moves,omitempty"`
 	Releases      []*Release       `protobuf:"bytes,13,rep,name=releases,proto3" json:"releases,omitempty"`
 	ReleaseRows   []*ListedRelease `protobuf:"bytes,14,rep,name=release_rows,json=releaseRows,proto3" json:"release_rows,omitempty"`
+	Encoding      *EncodingRules   `protobuf:"bytes,230,opt,name=encoding,proto3" json:"encoding,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -963,6 +975,13 @@ func (x *ListReply) GetReleases() []*Release {
 func (x *ListReply) GetReleaseRows() []*ListedRelease {
 	if x != nil {
 		return x.ReleaseRows
+	}
+	return nil
+}
+
+func (x *ListReply) GetEncoding() *EncodingRules {
+	if x != nil {
+		return x.Encoding
 	}
 	return nil
 }
@@ -1431,6 +1450,8 @@ type VolumeTotals struct {
 	UnverifiedCopies int64                  `protobuf:"varint,3,opt,name=unverified_copies,json=unverifiedCopies,proto3" json:"unverified_copies,omitempty"` // without retiring volumes
 	AwaitScan        int64                  `protobuf:"varint,4,opt,name=await_scan,json=awaitScan,proto3" json:"await_scan,omitempty"`                      // volumes that may hold records newer than a recovered catalog
 	ByWorker         []uint64               `protobuf:"varint,5,rep,packed,name=by_worker,json=byWorker,proto3" json:"by_worker,omitempty"`                  // number of volumes, parallel to worker_nodes
+	ByScheme         []*ContentByScheme     `protobuf:"bytes,230,rep,name=by_scheme,json=byScheme,proto3" json:"by_scheme,omitempty"`
+	ByKey            []*ContentByKey        `protobuf:"bytes,231,rep,name=by_key,json=byKey,proto3" json:"by_key,omitempty"` // ascending. Key 0 has the unencrypted content of clients
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1496,6 +1517,20 @@ func (x *VolumeTotals) GetAwaitScan() int64 {
 func (x *VolumeTotals) GetByWorker() []uint64 {
 	if x != nil {
 		return x.ByWorker
+	}
+	return nil
+}
+
+func (x *VolumeTotals) GetByScheme() []*ContentByScheme {
+	if x != nil {
+		return x.ByScheme
+	}
+	return nil
+}
+
+func (x *VolumeTotals) GetByKey() []*ContentByKey {
+	if x != nil {
+		return x.ByKey
 	}
 	return nil
 }
@@ -2165,7 +2200,8 @@ type QuotaAnswer struct {
 	Limited       bool                   `protobuf:"varint,1,opt,name=limited,proto3" json:"limited,omitempty"`
 	LimitBytes    int64                  `protobuf:"varint,2,opt,name=limit_bytes,json=limitBytes,proto3" json:"limit_bytes,omitempty"`
 	UsedBytes     int64                  `protobuf:"varint,3,opt,name=used_bytes,json=usedBytes,proto3" json:"used_bytes,omitempty"`
-	MoreBytes     int64                  `protobuf:"varint,4,opt,name=more_bytes,json=moreBytes,proto3" json:"more_bytes,omitempty"` // by which the write would raise the usage
+	MoreBytes     int64                  `protobuf:"varint,4,opt,name=more_bytes,json=moreBytes,proto3" json:"more_bytes,omitempty"`             // by which the write would raise the usage
+	RulesVersion  uint64                 `protobuf:"fixed64,230,opt,name=rules_version,json=rulesVersion,proto3" json:"rules_version,omitempty"` // of the tenant's encoding rules
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2224,6 +2260,13 @@ func (x *QuotaAnswer) GetUsedBytes() int64 {
 func (x *QuotaAnswer) GetMoreBytes() int64 {
 	if x != nil {
 		return x.MoreBytes
+	}
+	return 0
+}
+
+func (x *QuotaAnswer) GetRulesVersion() uint64 {
+	if x != nil {
+		return x.RulesVersion
 	}
 	return 0
 }
@@ -4949,7 +4992,7 @@ var File_messages_catalog_proto protoreflect.FileDescriptor
 const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"\x16messages/catalog.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
+	"tiercel.v1\x1a\x17messages/commands.proto\x1a\x1amessages/coordinator.proto\x1a\x17messages/encoding.proto\x1a\x17messages/envelope.proto\x1a\x16messages/license.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/network.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\x1a\x15messages/worker.proto\"\xb9\x01\n" +
 	"\x04Stat\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x12\n" +
@@ -4995,7 +5038,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\avolumes\x18\x04 \x03(\v2\x15.tiercel.v1.VolumeRowR\avolumes\x12\x1c\n" +
 	"\tunchecked\x18\x05 \x01(\bR\tunchecked\x12\x12\n" +
 	"\x04away\x18\x06 \x03(\tR\x04away\x126\n" +
-	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xf4\x05\n" +
+	"\tlocations\x18\x14 \x03(\v2\x18.tiercel.v1.NodeLocationR\tlocations\"\xb9\x06\n" +
 	"\x04List\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +
@@ -5011,9 +5054,10 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\bone_path\x18\v \x01(\bR\aonePath\x12%\n" +
 	"\x0edirectory_file\x18\n" +
 	" \x01(\tR\rdirectoryFile\x126\n" +
-	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x12\x18\n" +
+	"\tlifecycle\x18\f \x01(\v2\x18.tiercel.v1.SetLifecycleR\tlifecycle\x124\n" +
+	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingR\bencoding\x12\x18\n" +
 	"\arelease\x18\r \x01(\tR\arelease\x12+\n" +
-	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xea\x01\n" +
+	"\x11release_directory\x18\x0e \x01(\tR\x10releaseDirectory\"\xf9\x01\n" +
 	"\x02Of\x12\t\n" +
 	"\x05FILES\x10\x00\x12\f\n" +
 	"\bVERSIONS\x10\x01\x12\n" +
@@ -5033,7 +5077,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\rRELEASE_FILES\x10\t\x12\x17\n" +
 	"\x13RELEASE_DIRECTORIES\x10\n" +
 	"\x12\x10\n" +
-	"\fRELEASE_ROWS\x10\v\"\xbd\x05\n" +
+	"\fRELEASE_ROWS\x10\v\x12\r\n" +
+	"\bENCODING\x10\xe6\x01\"\xf5\x05\n" +
 	"\tListReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12,\n" +
@@ -5052,7 +5097,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06effect\x18\v \x01(\v2\x1b.tiercel.v1.LifecycleEffectR\x06effect\x12)\n" +
 	"\x05moves\x18\f \x03(\v2\x13.tiercel.v1.DueMoveR\x05moves\x12/\n" +
 	"\breleases\x18\r \x03(\v2\x13.tiercel.v1.ReleaseR\breleases\x12<\n" +
-	"\frelease_rows\x18\x0e \x03(\v2\x19.tiercel.v1.ListedReleaseR\vreleaseRows\"\x7f\n" +
+	"\frelease_rows\x18\x0e \x03(\v2\x19.tiercel.v1.ListedReleaseR\vreleaseRows\x126\n" +
+	"\bencoding\x18\xe6\x01 \x01(\v2\x19.tiercel.v1.EncodingRulesR\bencoding\"\x7f\n" +
 	"\n" +
 	"ListedFile\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
@@ -5087,14 +5133,16 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
 	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xe8\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xd5\x03\n" +
 	"\fVolumeTotals\x128\n" +
 	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
 	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
 	"\x11unverified_copies\x18\x03 \x01(\x03R\x10unverifiedCopies\x12\x1d\n" +
 	"\n" +
 	"await_scan\x18\x04 \x01(\x03R\tawaitScan\x12\x1b\n" +
-	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x1a\x97\x01\n" +
+	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x129\n" +
+	"\tby_scheme\x18\xe6\x01 \x03(\v2\x1b.tiercel.v1.ContentBySchemeR\bbyScheme\x120\n" +
+	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x1a\x97\x01\n" +
 	"\x05Class\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12'\n" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
@@ -5168,7 +5216,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\x06staged\x18\x05 \x03(\v2\x18.tiercel.v1.StagedUploadR\x06staged\x12#\n" +
 	"\rgone_sessions\x18\x06 \x03(\x04R\fgoneSessions\x12!\n" +
 	"\fgone_uploads\x18\a \x03(\x04R\vgoneUploads\x12\x10\n" +
-	"\x03all\x18\b \x01(\bR\x03all\"\x86\x01\n" +
+	"\x03all\x18\b \x01(\bR\x03all\"\xac\x01\n" +
 	"\vQuotaAnswer\x12\x18\n" +
 	"\alimited\x18\x01 \x01(\bR\alimited\x12\x1f\n" +
 	"\vlimit_bytes\x18\x02 \x01(\x03R\n" +
@@ -5176,7 +5224,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"used_bytes\x18\x03 \x01(\x03R\tusedBytes\x12\x1d\n" +
 	"\n" +
-	"more_bytes\x18\x04 \x01(\x03R\tmoreBytes\"L\n" +
+	"more_bytes\x18\x04 \x01(\x03R\tmoreBytes\x12$\n" +
+	"\rrules_version\x18\xe6\x01 \x01(\x06R\frulesVersion\"L\n" +
 	"\fStagedUpload\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x14\n" +
@@ -5460,32 +5509,36 @@ var file_messages_catalog_proto_goTypes = []any{
 	(*MultipartRef)(nil),         // 64: tiercel.v1.MultipartRef
 	(*Extent)(nil),               // 65: tiercel.v1.Extent
 	(*SetLifecycle)(nil),         // 66: tiercel.v1.SetLifecycle
-	(*NamedBucket)(nil),          // 67: tiercel.v1.NamedBucket
-	(*ListedUpload)(nil),         // 68: tiercel.v1.ListedUpload
-	(*VersioningRow)(nil),        // 69: tiercel.v1.VersioningRow
-	(*LifecycleRule)(nil),        // 70: tiercel.v1.LifecycleRule
-	(*LifecycleEffect)(nil),      // 71: tiercel.v1.LifecycleEffect
-	(*DueMove)(nil),              // 72: tiercel.v1.DueMove
-	(*Release)(nil),              // 73: tiercel.v1.Release
-	(*ListedRelease)(nil),        // 74: tiercel.v1.ListedRelease
-	(*LinkRef)(nil),              // 75: tiercel.v1.LinkRef
-	(*LinkQuery)(nil),            // 76: tiercel.v1.LinkQuery
-	(*LinkPage)(nil),             // 77: tiercel.v1.LinkPage
-	(*EventQuery)(nil),           // 78: tiercel.v1.EventQuery
-	(*ClusterRow)(nil),           // 79: tiercel.v1.ClusterRow
-	(*TenantRow)(nil),            // 80: tiercel.v1.TenantRow
-	(*WorkerRow)(nil),            // 81: tiercel.v1.WorkerRow
-	(*CapacityReport)(nil),       // 82: tiercel.v1.CapacityReport
-	(*Warning)(nil),              // 83: tiercel.v1.Warning
-	(*EventPage)(nil),            // 84: tiercel.v1.EventPage
-	(*JobRow)(nil),               // 85: tiercel.v1.JobRow
-	(*LicenseInfo)(nil),          // 86: tiercel.v1.LicenseInfo
-	(*ExpiryRow)(nil),            // 87: tiercel.v1.ExpiryRow
-	(*SpaceReport)(nil),          // 88: tiercel.v1.SpaceReport
-	(*NetworkStatus)(nil),        // 89: tiercel.v1.NetworkStatus
-	(*Command)(nil),              // 90: tiercel.v1.Command
-	(*CommitOutcome)(nil),        // 91: tiercel.v1.CommitOutcome
-	(*ReaderPin)(nil),            // 92: tiercel.v1.ReaderPin
+	(*SetEncoding)(nil),          // 67: tiercel.v1.SetEncoding
+	(*NamedBucket)(nil),          // 68: tiercel.v1.NamedBucket
+	(*ListedUpload)(nil),         // 69: tiercel.v1.ListedUpload
+	(*VersioningRow)(nil),        // 70: tiercel.v1.VersioningRow
+	(*LifecycleRule)(nil),        // 71: tiercel.v1.LifecycleRule
+	(*LifecycleEffect)(nil),      // 72: tiercel.v1.LifecycleEffect
+	(*DueMove)(nil),              // 73: tiercel.v1.DueMove
+	(*Release)(nil),              // 74: tiercel.v1.Release
+	(*ListedRelease)(nil),        // 75: tiercel.v1.ListedRelease
+	(*EncodingRules)(nil),        // 76: tiercel.v1.EncodingRules
+	(*LinkRef)(nil),              // 77: tiercel.v1.LinkRef
+	(*LinkQuery)(nil),            // 78: tiercel.v1.LinkQuery
+	(*LinkPage)(nil),             // 79: tiercel.v1.LinkPage
+	(*EventQuery)(nil),           // 80: tiercel.v1.EventQuery
+	(*ContentByScheme)(nil),      // 81: tiercel.v1.ContentByScheme
+	(*ContentByKey)(nil),         // 82: tiercel.v1.ContentByKey
+	(*ClusterRow)(nil),           // 83: tiercel.v1.ClusterRow
+	(*TenantRow)(nil),            // 84: tiercel.v1.TenantRow
+	(*WorkerRow)(nil),            // 85: tiercel.v1.WorkerRow
+	(*CapacityReport)(nil),       // 86: tiercel.v1.CapacityReport
+	(*Warning)(nil),              // 87: tiercel.v1.Warning
+	(*EventPage)(nil),            // 88: tiercel.v1.EventPage
+	(*JobRow)(nil),               // 89: tiercel.v1.JobRow
+	(*LicenseInfo)(nil),          // 90: tiercel.v1.LicenseInfo
+	(*ExpiryRow)(nil),            // 91: tiercel.v1.ExpiryRow
+	(*SpaceReport)(nil),          // 92: tiercel.v1.SpaceReport
+	(*NetworkStatus)(nil),        // 93: tiercel.v1.NetworkStatus
+	(*Command)(nil),              // 94: tiercel.v1.Command
+	(*CommitOutcome)(nil),        // 95: tiercel.v1.CommitOutcome
+	(*ReaderPin)(nil),            // 96: tiercel.v1.ReaderPin
 }
 var file_messages_catalog_proto_depIdxs = []int32{
 	60,  // 0: tiercel.v1.Stat.header:type_name -> tiercel.v1.Header
@@ -5505,124 +5558,128 @@ var file_messages_catalog_proto_depIdxs = []int32{
 	1,   // 14: tiercel.v1.List.of:type_name -> tiercel.v1.List.Of
 	64,  // 15: tiercel.v1.List.upload:type_name -> tiercel.v1.MultipartRef
 	66,  // 16: tiercel.v1.List.lifecycle:type_name -> tiercel.v1.SetLifecycle
-	60,  // 17: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
-	61,  // 18: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
-	9,   // 19: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
-	67,  // 20: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
-	68,  // 21: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
-	69,  // 22: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
-	70,  // 23: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
-	71,  // 24: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
-	72,  // 25: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
-	73,  // 26: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
-	74,  // 27: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
-	62,  // 28: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
-	60,  // 29: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
-	75,  // 30: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
-	76,  // 31: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
-	60,  // 32: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
-	61,  // 33: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
-	77,  // 34: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
-	63,  // 35: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 36: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 37: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
-	13,  // 38: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
-	78,  // 39: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
-	14,  // 40: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
-	14,  // 41: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
-	59,  // 42: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
-	60,  // 43: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
-	61,  // 44: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
-	79,  // 45: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
-	80,  // 46: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
-	63,  // 47: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
-	81,  // 48: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
-	82,  // 49: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
-	83,  // 50: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
-	84,  // 51: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
-	85,  // 52: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
-	18,  // 53: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
-	16,  // 54: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
-	15,  // 55: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
-	86,  // 56: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
-	87,  // 57: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
-	88,  // 58: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
-	89,  // 59: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
-	60,  // 60: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
-	21,  // 61: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
-	64,  // 62: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
-	60,  // 63: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
-	61,  // 64: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
-	23,  // 65: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
-	24,  // 66: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
-	60,  // 67: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
-	60,  // 68: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
-	61,  // 69: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
-	27,  // 70: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
-	80,  // 71: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
-	60,  // 72: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
-	60,  // 73: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
-	61,  // 74: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
-	19,  // 75: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
-	31,  // 76: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
-	90,  // 77: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
-	91,  // 78: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
-	90,  // 79: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
-	61,  // 80: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
-	60,  // 81: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
-	60,  // 82: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
-	61,  // 83: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
-	61,  // 84: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
-	61,  // 85: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
-	60,  // 86: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
-	48,  // 87: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
-	79,  // 88: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
-	2,   // 89: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
-	5,   // 90: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
-	7,   // 91: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
-	12,  // 92: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
-	51,  // 93: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
-	54,  // 94: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
-	20,  // 95: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
-	25,  // 96: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
-	28,  // 97: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
-	56,  // 98: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
-	10,  // 99: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
-	60,  // 100: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
-	50,  // 101: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
-	3,   // 102: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
-	6,   // 103: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
-	8,   // 104: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
-	17,  // 105: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
-	52,  // 106: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
-	55,  // 107: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
-	22,  // 108: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
-	26,  // 109: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
-	29,  // 110: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
-	57,  // 111: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
-	11,  // 112: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
-	60,  // 113: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
-	60,  // 114: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
-	61,  // 115: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
-	53,  // 116: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
-	65,  // 117: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
-	60,  // 118: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
-	92,  // 119: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
-	60,  // 120: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
-	61,  // 121: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
-	63,  // 122: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
-	4,   // 123: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
-	60,  // 124: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
-	60,  // 125: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
-	61,  // 126: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
-	58,  // 127: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
-	0,   // 128: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
-	0,   // 129: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
-	130, // [130:130] is the sub-list for method output_type
-	130, // [130:130] is the sub-list for method input_type
-	130, // [130:130] is the sub-list for extension type_name
-	130, // [130:130] is the sub-list for extension extendee
-	0,   // [0:130] is the sub-list for field type_name
+	67,  // 17: tiercel.v1.List.encoding:type_name -> tiercel.v1.SetEncoding
+	60,  // 18: tiercel.v1.ListReply.header:type_name -> tiercel.v1.Header
+	61,  // 19: tiercel.v1.ListReply.error:type_name -> tiercel.v1.Error
+	9,   // 20: tiercel.v1.ListReply.files:type_name -> tiercel.v1.ListedFile
+	68,  // 21: tiercel.v1.ListReply.buckets:type_name -> tiercel.v1.NamedBucket
+	69,  // 22: tiercel.v1.ListReply.uploads:type_name -> tiercel.v1.ListedUpload
+	70,  // 23: tiercel.v1.ListReply.rules:type_name -> tiercel.v1.VersioningRow
+	71,  // 24: tiercel.v1.ListReply.lifecycle:type_name -> tiercel.v1.LifecycleRule
+	72,  // 25: tiercel.v1.ListReply.effect:type_name -> tiercel.v1.LifecycleEffect
+	73,  // 26: tiercel.v1.ListReply.moves:type_name -> tiercel.v1.DueMove
+	74,  // 27: tiercel.v1.ListReply.releases:type_name -> tiercel.v1.Release
+	75,  // 28: tiercel.v1.ListReply.release_rows:type_name -> tiercel.v1.ListedRelease
+	76,  // 29: tiercel.v1.ListReply.encoding:type_name -> tiercel.v1.EncodingRules
+	62,  // 30: tiercel.v1.ListedFile.row:type_name -> tiercel.v1.FileRow
+	60,  // 31: tiercel.v1.ReadLink.header:type_name -> tiercel.v1.Header
+	77,  // 32: tiercel.v1.ReadLink.ref:type_name -> tiercel.v1.LinkRef
+	78,  // 33: tiercel.v1.ReadLink.query:type_name -> tiercel.v1.LinkQuery
+	60,  // 34: tiercel.v1.ReadLinkReply.header:type_name -> tiercel.v1.Header
+	61,  // 35: tiercel.v1.ReadLinkReply.error:type_name -> tiercel.v1.Error
+	79,  // 36: tiercel.v1.ReadLinkReply.page:type_name -> tiercel.v1.LinkPage
+	63,  // 37: tiercel.v1.ReadLinkReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 38: tiercel.v1.ReadLinkReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 39: tiercel.v1.ClusterStatus.header:type_name -> tiercel.v1.Header
+	13,  // 40: tiercel.v1.ClusterStatus.select:type_name -> tiercel.v1.VolumeSelection
+	80,  // 41: tiercel.v1.ClusterStatus.events:type_name -> tiercel.v1.EventQuery
+	14,  // 42: tiercel.v1.VolumeSelection.changed_since:type_name -> tiercel.v1.VolumeCursor
+	14,  // 43: tiercel.v1.VolumeChanges.next:type_name -> tiercel.v1.VolumeCursor
+	59,  // 44: tiercel.v1.VolumeTotals.classes:type_name -> tiercel.v1.VolumeTotals.Class
+	81,  // 45: tiercel.v1.VolumeTotals.by_scheme:type_name -> tiercel.v1.ContentByScheme
+	82,  // 46: tiercel.v1.VolumeTotals.by_key:type_name -> tiercel.v1.ContentByKey
+	60,  // 47: tiercel.v1.ClusterStatusReply.header:type_name -> tiercel.v1.Header
+	61,  // 48: tiercel.v1.ClusterStatusReply.error:type_name -> tiercel.v1.Error
+	83,  // 49: tiercel.v1.ClusterStatusReply.cluster:type_name -> tiercel.v1.ClusterRow
+	84,  // 50: tiercel.v1.ClusterStatusReply.totals:type_name -> tiercel.v1.TenantRow
+	63,  // 51: tiercel.v1.ClusterStatusReply.volumes:type_name -> tiercel.v1.VolumeRow
+	85,  // 52: tiercel.v1.ClusterStatusReply.workers:type_name -> tiercel.v1.WorkerRow
+	86,  // 53: tiercel.v1.ClusterStatusReply.capacity:type_name -> tiercel.v1.CapacityReport
+	87,  // 54: tiercel.v1.ClusterStatusReply.warnings:type_name -> tiercel.v1.Warning
+	88,  // 55: tiercel.v1.ClusterStatusReply.events:type_name -> tiercel.v1.EventPage
+	89,  // 56: tiercel.v1.ClusterStatusReply.jobs:type_name -> tiercel.v1.JobRow
+	18,  // 57: tiercel.v1.ClusterStatusReply.tiers:type_name -> tiercel.v1.TierUse
+	16,  // 58: tiercel.v1.ClusterStatusReply.volume_totals:type_name -> tiercel.v1.VolumeTotals
+	15,  // 59: tiercel.v1.ClusterStatusReply.changes:type_name -> tiercel.v1.VolumeChanges
+	90,  // 60: tiercel.v1.ClusterStatusReply.license:type_name -> tiercel.v1.LicenseInfo
+	91,  // 61: tiercel.v1.ClusterStatusReply.expiry:type_name -> tiercel.v1.ExpiryRow
+	92,  // 62: tiercel.v1.ClusterStatusReply.space:type_name -> tiercel.v1.SpaceReport
+	93,  // 63: tiercel.v1.ClusterStatusReply.network:type_name -> tiercel.v1.NetworkStatus
+	60,  // 64: tiercel.v1.QuotaStand.header:type_name -> tiercel.v1.Header
+	21,  // 65: tiercel.v1.QuotaStand.writes:type_name -> tiercel.v1.QuotaQuestion
+	64,  // 66: tiercel.v1.QuotaQuestion.part:type_name -> tiercel.v1.MultipartRef
+	60,  // 67: tiercel.v1.QuotaStandReply.header:type_name -> tiercel.v1.Header
+	61,  // 68: tiercel.v1.QuotaStandReply.error:type_name -> tiercel.v1.Error
+	23,  // 69: tiercel.v1.QuotaStandReply.writes:type_name -> tiercel.v1.QuotaAnswer
+	24,  // 70: tiercel.v1.QuotaStandReply.staged:type_name -> tiercel.v1.StagedUpload
+	60,  // 71: tiercel.v1.ListTenants.header:type_name -> tiercel.v1.Header
+	60,  // 72: tiercel.v1.ListTenantsReply.header:type_name -> tiercel.v1.Header
+	61,  // 73: tiercel.v1.ListTenantsReply.error:type_name -> tiercel.v1.Error
+	27,  // 74: tiercel.v1.ListTenantsReply.tenants:type_name -> tiercel.v1.NamedTenant
+	84,  // 75: tiercel.v1.NamedTenant.row:type_name -> tiercel.v1.TenantRow
+	60,  // 76: tiercel.v1.SurveyUsage.header:type_name -> tiercel.v1.Header
+	60,  // 77: tiercel.v1.SurveyUsageReply.header:type_name -> tiercel.v1.Header
+	61,  // 78: tiercel.v1.SurveyUsageReply.error:type_name -> tiercel.v1.Error
+	19,  // 79: tiercel.v1.SurveyUsageReply.differences:type_name -> tiercel.v1.UsageDifference
+	31,  // 80: tiercel.v1.ApplyEntries.entries:type_name -> tiercel.v1.LogEntry
+	94,  // 81: tiercel.v1.LogEntry.decoded:type_name -> tiercel.v1.Command
+	95,  // 82: tiercel.v1.CommandsApplied.outcomes:type_name -> tiercel.v1.CommitOutcome
+	94,  // 83: tiercel.v1.CommandsApplied.commands:type_name -> tiercel.v1.Command
+	61,  // 84: tiercel.v1.SnapshotTaken.error:type_name -> tiercel.v1.Error
+	60,  // 85: tiercel.v1.FetchSnapshot.header:type_name -> tiercel.v1.Header
+	60,  // 86: tiercel.v1.FetchSnapshotReply.header:type_name -> tiercel.v1.Header
+	61,  // 87: tiercel.v1.FetchSnapshotReply.error:type_name -> tiercel.v1.Error
+	61,  // 88: tiercel.v1.SnapshotInstalled.error:type_name -> tiercel.v1.Error
+	61,  // 89: tiercel.v1.SnapshotRefused.error:type_name -> tiercel.v1.Error
+	60,  // 90: tiercel.v1.Lookup.header:type_name -> tiercel.v1.Header
+	48,  // 91: tiercel.v1.Lookup.items:type_name -> tiercel.v1.LookupItem
+	83,  // 92: tiercel.v1.Lookup.confirmed_by:type_name -> tiercel.v1.ClusterRow
+	2,   // 93: tiercel.v1.LookupItem.stat:type_name -> tiercel.v1.Stat
+	5,   // 94: tiercel.v1.LookupItem.manifest:type_name -> tiercel.v1.ReadManifest
+	7,   // 95: tiercel.v1.LookupItem.list:type_name -> tiercel.v1.List
+	12,  // 96: tiercel.v1.LookupItem.status:type_name -> tiercel.v1.ClusterStatus
+	51,  // 97: tiercel.v1.LookupItem.find_extents:type_name -> tiercel.v1.FindExtents
+	54,  // 98: tiercel.v1.LookupItem.describe_volumes:type_name -> tiercel.v1.DescribeVolumes
+	20,  // 99: tiercel.v1.LookupItem.quota_stand:type_name -> tiercel.v1.QuotaStand
+	25,  // 100: tiercel.v1.LookupItem.list_tenants:type_name -> tiercel.v1.ListTenants
+	28,  // 101: tiercel.v1.LookupItem.survey_usage:type_name -> tiercel.v1.SurveyUsage
+	56,  // 102: tiercel.v1.LookupItem.find_affected:type_name -> tiercel.v1.FindAffected
+	10,  // 103: tiercel.v1.LookupItem.link:type_name -> tiercel.v1.ReadLink
+	60,  // 104: tiercel.v1.LookupReply.header:type_name -> tiercel.v1.Header
+	50,  // 105: tiercel.v1.LookupReply.answers:type_name -> tiercel.v1.LookupAnswer
+	3,   // 106: tiercel.v1.LookupAnswer.stat:type_name -> tiercel.v1.StatReply
+	6,   // 107: tiercel.v1.LookupAnswer.manifest:type_name -> tiercel.v1.ReadManifestReply
+	8,   // 108: tiercel.v1.LookupAnswer.list:type_name -> tiercel.v1.ListReply
+	17,  // 109: tiercel.v1.LookupAnswer.status:type_name -> tiercel.v1.ClusterStatusReply
+	52,  // 110: tiercel.v1.LookupAnswer.find_extents:type_name -> tiercel.v1.FindExtentsReply
+	55,  // 111: tiercel.v1.LookupAnswer.describe_volumes:type_name -> tiercel.v1.DescribeVolumesReply
+	22,  // 112: tiercel.v1.LookupAnswer.quota_stand:type_name -> tiercel.v1.QuotaStandReply
+	26,  // 113: tiercel.v1.LookupAnswer.list_tenants:type_name -> tiercel.v1.ListTenantsReply
+	29,  // 114: tiercel.v1.LookupAnswer.survey_usage:type_name -> tiercel.v1.SurveyUsageReply
+	57,  // 115: tiercel.v1.LookupAnswer.find_affected:type_name -> tiercel.v1.FindAffectedReply
+	11,  // 116: tiercel.v1.LookupAnswer.link:type_name -> tiercel.v1.ReadLinkReply
+	60,  // 117: tiercel.v1.FindExtents.header:type_name -> tiercel.v1.Header
+	60,  // 118: tiercel.v1.FindExtentsReply.header:type_name -> tiercel.v1.Header
+	61,  // 119: tiercel.v1.FindExtentsReply.error:type_name -> tiercel.v1.Error
+	53,  // 120: tiercel.v1.FindExtentsReply.found:type_name -> tiercel.v1.NamedExtent
+	65,  // 121: tiercel.v1.NamedExtent.extent:type_name -> tiercel.v1.Extent
+	60,  // 122: tiercel.v1.DescribeVolumes.header:type_name -> tiercel.v1.Header
+	96,  // 123: tiercel.v1.DescribeVolumes.pin:type_name -> tiercel.v1.ReaderPin
+	60,  // 124: tiercel.v1.DescribeVolumesReply.header:type_name -> tiercel.v1.Header
+	61,  // 125: tiercel.v1.DescribeVolumesReply.error:type_name -> tiercel.v1.Error
+	63,  // 126: tiercel.v1.DescribeVolumesReply.volumes:type_name -> tiercel.v1.VolumeRow
+	4,   // 127: tiercel.v1.DescribeVolumesReply.locations:type_name -> tiercel.v1.NodeLocation
+	60,  // 128: tiercel.v1.FindAffected.header:type_name -> tiercel.v1.Header
+	60,  // 129: tiercel.v1.FindAffectedReply.header:type_name -> tiercel.v1.Header
+	61,  // 130: tiercel.v1.FindAffectedReply.error:type_name -> tiercel.v1.Error
+	58,  // 131: tiercel.v1.FindAffectedReply.files:type_name -> tiercel.v1.AffectedFile
+	0,   // 132: tiercel.v1.AffectedFile.state:type_name -> tiercel.v1.ContentState
+	0,   // 133: tiercel.v1.VolumeTotals.Class.content:type_name -> tiercel.v1.ContentState
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_messages_catalog_proto_init() }
@@ -5632,6 +5689,7 @@ func file_messages_catalog_proto_init() {
 	}
 	file_messages_commands_proto_init()
 	file_messages_coordinator_proto_init()
+	file_messages_encoding_proto_init()
 	file_messages_envelope_proto_init()
 	file_messages_license_proto_init()
 	file_messages_lifecycle_proto_init()

@@ -212,6 +212,7 @@ type Command struct {
 	//	*Command_ChangeRelease
 	//	*Command_MoveDirectory
 	//	*Command_SetMaintenance
+	//	*Command_SetEncoding
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -819,6 +820,15 @@ func (x *Command) GetSetMaintenance() *SetMaintenance {
 	return nil
 }
 
+func (x *Command) GetSetEncoding() *SetEncoding {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SetEncoding); ok {
+			return x.SetEncoding
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -1043,6 +1053,10 @@ type Command_SetMaintenance struct {
 	SetMaintenance *SetMaintenance `protobuf:"bytes,90,opt,name=set_maintenance,json=setMaintenance,proto3,oneof"`
 }
 
+type Command_SetEncoding struct {
+	SetEncoding *SetEncoding `protobuf:"bytes,230,opt,name=set_encoding,json=setEncoding,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_OpenSession) isCommand_Kind() {}
@@ -1152,6 +1166,8 @@ func (*Command_ChangeRelease) isCommand_Kind() {}
 func (*Command_MoveDirectory) isCommand_Kind() {}
 
 func (*Command_SetMaintenance) isCommand_Kind() {}
+
+func (*Command_SetEncoding) isCommand_Kind() {}
 
 type Bootstrap struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
@@ -5262,7 +5278,7 @@ var File_messages_commands_proto protoreflect.FileDescriptor
 const file_messages_commands_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/commands.proto\x12\n" +
-	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\xc7\x1d\n" +
+	"tiercel.v1\x1a\x17messages/encoding.proto\x1a\x18messages/lifecycle.proto\x1a\x14messages/links.proto\x1a\x16messages/options.proto\x1a\x17messages/releases.proto\x1a\x13messages/rows.proto\x1a\x14messages/space.proto\x1a\x14messages/watch.proto\"\x86\x1e\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06origin\x18\x01 \x01(\tR\x06origin\x12\x1a\n" +
 	"\bproposal\x18\x02 \x01(\x04R\bproposal\x12\x18\n" +
@@ -5339,7 +5355,8 @@ const file_messages_commands_proto_rawDesc = "" +
 	"\aset_pin\x18N \x01(\v2\x12.tiercel.v1.SetPinH\x00R\x06setPin\x12B\n" +
 	"\x0echange_release\x18O \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\rchangeRelease\x12B\n" +
 	"\x0emove_directory\x18P \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x12E\n" +
-	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenanceB\x06\n" +
+	"\x0fset_maintenance\x18Z \x01(\v2\x1a.tiercel.v1.SetMaintenanceH\x00R\x0esetMaintenance\x12=\n" +
+	"\fset_encoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\vsetEncodingB\x06\n" +
 	"\x04kind\"\xec\x02\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
@@ -5818,25 +5835,26 @@ var file_messages_commands_proto_goTypes = []any{
 	(*SetPin)(nil),              // 64: tiercel.v1.SetPin
 	(*ChangeRelease)(nil),       // 65: tiercel.v1.ChangeRelease
 	(*MoveDirectory)(nil),       // 66: tiercel.v1.MoveDirectory
-	(*TierRow)(nil),             // 67: tiercel.v1.TierRow
-	(*Settings)(nil),            // 68: tiercel.v1.Settings
-	(*MultipartRef)(nil),        // 69: tiercel.v1.MultipartRef
-	(*LinkStamp)(nil),           // 70: tiercel.v1.LinkStamp
-	(*ObjectLock)(nil),          // 71: tiercel.v1.ObjectLock
-	(*Digests)(nil),             // 72: tiercel.v1.Digests
-	(*Encryption)(nil),          // 73: tiercel.v1.Encryption
-	(*Extent)(nil),              // 74: tiercel.v1.Extent
-	(*BucketRow)(nil),           // 75: tiercel.v1.BucketRow
-	(VersioningState)(0),        // 76: tiercel.v1.VersioningState
-	(*LockRule)(nil),            // 77: tiercel.v1.LockRule
-	(*WorkerRow)(nil),           // 78: tiercel.v1.WorkerRow
-	(*Election)(nil),            // 79: tiercel.v1.Election
-	(WorkerState)(0),            // 80: tiercel.v1.WorkerState
-	(*StormBrake)(nil),          // 81: tiercel.v1.StormBrake
-	(JobKind)(0),                // 82: tiercel.v1.JobKind
-	(*JobQuarantine)(nil),       // 83: tiercel.v1.JobQuarantine
-	(JobState)(0),               // 84: tiercel.v1.JobState
-	(*LicenseRow)(nil),          // 85: tiercel.v1.LicenseRow
+	(*SetEncoding)(nil),         // 67: tiercel.v1.SetEncoding
+	(*TierRow)(nil),             // 68: tiercel.v1.TierRow
+	(*Settings)(nil),            // 69: tiercel.v1.Settings
+	(*MultipartRef)(nil),        // 70: tiercel.v1.MultipartRef
+	(*LinkStamp)(nil),           // 71: tiercel.v1.LinkStamp
+	(*ObjectLock)(nil),          // 72: tiercel.v1.ObjectLock
+	(*Digests)(nil),             // 73: tiercel.v1.Digests
+	(*Encryption)(nil),          // 74: tiercel.v1.Encryption
+	(*Extent)(nil),              // 75: tiercel.v1.Extent
+	(*BucketRow)(nil),           // 76: tiercel.v1.BucketRow
+	(VersioningState)(0),        // 77: tiercel.v1.VersioningState
+	(*LockRule)(nil),            // 78: tiercel.v1.LockRule
+	(*WorkerRow)(nil),           // 79: tiercel.v1.WorkerRow
+	(*Election)(nil),            // 80: tiercel.v1.Election
+	(WorkerState)(0),            // 81: tiercel.v1.WorkerState
+	(*StormBrake)(nil),          // 82: tiercel.v1.StormBrake
+	(JobKind)(0),                // 83: tiercel.v1.JobKind
+	(*JobQuarantine)(nil),       // 84: tiercel.v1.JobQuarantine
+	(JobState)(0),               // 85: tiercel.v1.JobState
+	(*LicenseRow)(nil),          // 86: tiercel.v1.LicenseRow
 }
 var file_messages_commands_proto_depIdxs = []int32{
 	3,   // 0: tiercel.v1.Command.bootstrap:type_name -> tiercel.v1.Bootstrap
@@ -5894,58 +5912,59 @@ var file_messages_commands_proto_depIdxs = []int32{
 	65,  // 52: tiercel.v1.Command.change_release:type_name -> tiercel.v1.ChangeRelease
 	66,  // 53: tiercel.v1.Command.move_directory:type_name -> tiercel.v1.MoveDirectory
 	45,  // 54: tiercel.v1.Command.set_maintenance:type_name -> tiercel.v1.SetMaintenance
-	67,  // 55: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
-	68,  // 56: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
-	50,  // 57: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
-	69,  // 58: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
-	59,  // 59: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
-	5,   // 60: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
-	70,  // 61: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
-	71,  // 62: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
-	72,  // 63: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
-	73,  // 64: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
-	6,   // 65: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
-	74,  // 66: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
-	8,   // 67: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
-	6,   // 68: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
-	5,   // 69: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
-	6,   // 70: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
-	69,  // 71: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
-	14,  // 72: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
-	69,  // 73: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
-	0,   // 74: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
-	6,   // 75: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
-	14,  // 76: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
-	75,  // 77: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
-	76,  // 78: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
-	77,  // 79: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
-	1,   // 80: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
-	60,  // 81: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
-	71,  // 82: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
-	61,  // 83: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
-	74,  // 84: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
-	24,  // 85: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
-	78,  // 86: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
-	79,  // 87: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
-	80,  // 88: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
-	80,  // 89: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
-	81,  // 90: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
-	36,  // 91: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
-	36,  // 92: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
-	74,  // 93: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
-	74,  // 94: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
-	82,  // 95: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
-	83,  // 96: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
-	84,  // 97: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
-	68,  // 98: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
-	67,  // 99: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
-	85,  // 100: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
-	36,  // 101: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
-	102, // [102:102] is the sub-list for method output_type
-	102, // [102:102] is the sub-list for method input_type
-	102, // [102:102] is the sub-list for extension type_name
-	102, // [102:102] is the sub-list for extension extendee
-	0,   // [0:102] is the sub-list for field type_name
+	67,  // 55: tiercel.v1.Command.set_encoding:type_name -> tiercel.v1.SetEncoding
+	68,  // 56: tiercel.v1.Bootstrap.tiers:type_name -> tiercel.v1.TierRow
+	69,  // 57: tiercel.v1.Bootstrap.settings:type_name -> tiercel.v1.Settings
+	50,  // 58: tiercel.v1.Bootstrap.license:type_name -> tiercel.v1.SetLicense
+	70,  // 59: tiercel.v1.FileAttributes.part:type_name -> tiercel.v1.MultipartRef
+	59,  // 60: tiercel.v1.FileAttributes.meta:type_name -> tiercel.v1.FileAttributes.MetaEntry
+	5,   // 61: tiercel.v1.FileAttributes.conditions:type_name -> tiercel.v1.Conditions
+	71,  // 62: tiercel.v1.FileAttributes.link_stamp:type_name -> tiercel.v1.LinkStamp
+	72,  // 63: tiercel.v1.FileAttributes.lock:type_name -> tiercel.v1.ObjectLock
+	73,  // 64: tiercel.v1.FileAttributes.digests:type_name -> tiercel.v1.Digests
+	74,  // 65: tiercel.v1.FileAttributes.encryption:type_name -> tiercel.v1.Encryption
+	6,   // 66: tiercel.v1.PutFile.file:type_name -> tiercel.v1.FileAttributes
+	75,  // 67: tiercel.v1.PutFile.extents:type_name -> tiercel.v1.Extent
+	8,   // 68: tiercel.v1.PutFile.shares:type_name -> tiercel.v1.SharedContent
+	6,   // 69: tiercel.v1.CommitUpload.file:type_name -> tiercel.v1.FileAttributes
+	5,   // 70: tiercel.v1.DeleteFile.conditions:type_name -> tiercel.v1.Conditions
+	6,   // 71: tiercel.v1.ComposeFile.file:type_name -> tiercel.v1.FileAttributes
+	70,  // 72: tiercel.v1.ComposeFile.upload:type_name -> tiercel.v1.MultipartRef
+	14,  // 73: tiercel.v1.ComposeFile.parts:type_name -> tiercel.v1.ComposePart
+	70,  // 74: tiercel.v1.ChangeMultipart.upload:type_name -> tiercel.v1.MultipartRef
+	0,   // 75: tiercel.v1.ChangeMultipart.action:type_name -> tiercel.v1.ChangeMultipart.Action
+	6,   // 76: tiercel.v1.ChangeMultipart.file:type_name -> tiercel.v1.FileAttributes
+	14,  // 77: tiercel.v1.ChangeMultipart.parts:type_name -> tiercel.v1.ComposePart
+	76,  // 78: tiercel.v1.ChangeBucket.row:type_name -> tiercel.v1.BucketRow
+	77,  // 79: tiercel.v1.SetVersioning.state:type_name -> tiercel.v1.VersioningState
+	78,  // 80: tiercel.v1.SetVersioning.lock:type_name -> tiercel.v1.LockRule
+	1,   // 81: tiercel.v1.ChangeVersion.action:type_name -> tiercel.v1.ChangeVersion.Action
+	60,  // 82: tiercel.v1.ChangeVersion.steps:type_name -> tiercel.v1.ChangeVersion.Step
+	72,  // 83: tiercel.v1.ChangeVersion.lock:type_name -> tiercel.v1.ObjectLock
+	61,  // 84: tiercel.v1.Evict.needs:type_name -> tiercel.v1.Evict.Need
+	75,  // 85: tiercel.v1.StageExtents.extents:type_name -> tiercel.v1.Extent
+	24,  // 86: tiercel.v1.SealVolume.fenced:type_name -> tiercel.v1.FencedCopy
+	79,  // 87: tiercel.v1.RegisterWorker.worker:type_name -> tiercel.v1.WorkerRow
+	80,  // 88: tiercel.v1.MasterStarted.election:type_name -> tiercel.v1.Election
+	81,  // 89: tiercel.v1.ChangeWorkerState.from:type_name -> tiercel.v1.WorkerState
+	81,  // 90: tiercel.v1.ChangeWorkerState.to:type_name -> tiercel.v1.WorkerState
+	82,  // 91: tiercel.v1.SetStormBrake.brake:type_name -> tiercel.v1.StormBrake
+	36,  // 92: tiercel.v1.ChangeMembers.expect:type_name -> tiercel.v1.MemberRef
+	36,  // 93: tiercel.v1.ChangeMembers.remove:type_name -> tiercel.v1.MemberRef
+	75,  // 94: tiercel.v1.MoveRecord.from:type_name -> tiercel.v1.Extent
+	75,  // 95: tiercel.v1.MoveRecord.to:type_name -> tiercel.v1.Extent
+	83,  // 96: tiercel.v1.CreateJob.kind:type_name -> tiercel.v1.JobKind
+	84,  // 97: tiercel.v1.UpdateJob.quarantined:type_name -> tiercel.v1.JobQuarantine
+	85,  // 98: tiercel.v1.ChangeJobState.to:type_name -> tiercel.v1.JobState
+	69,  // 99: tiercel.v1.SetSettings.settings:type_name -> tiercel.v1.Settings
+	68,  // 100: tiercel.v1.SetTier.tier:type_name -> tiercel.v1.TierRow
+	86,  // 101: tiercel.v1.SetLicense.license:type_name -> tiercel.v1.LicenseRow
+	36,  // 102: tiercel.v1.AdoptVolume.copies:type_name -> tiercel.v1.MemberRef
+	103, // [103:103] is the sub-list for method output_type
+	103, // [103:103] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_messages_commands_proto_init() }
@@ -6017,6 +6036,7 @@ func file_messages_commands_proto_init() {
 		(*Command_ChangeRelease)(nil),
 		(*Command_MoveDirectory)(nil),
 		(*Command_SetMaintenance)(nil),
+		(*Command_SetEncoding)(nil),
 	}
 	file_messages_commands_proto_msgTypes[4].OneofWrappers = []any{}
 	file_messages_commands_proto_msgTypes[5].OneofWrappers = []any{}

@@ -26,12 +26,14 @@ const (
 
 // How new content below a prefix is stored. The rule with the longest prefix applies.
 type EncodingRule struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Prefix        string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // of paths; begins with "/", and need not end with it
-	Erasure       uint32                 `protobuf:"varint,2,opt,name=erasure,proto3" json:"erasure,omitempty"`
-	Compress      bool                   `protobuf:"varint,3,opt,name=compress,proto3" json:"compress,omitempty"`
-	Encrypt       bool                   `protobuf:"varint,4,opt,name=encrypt,proto3" json:"encrypt,omitempty"`
-	KeyName       string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"` // with encrypt; empty: the default key
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Prefix   string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"` // of paths; begins with "/", and need not end with it
+	Erasure  uint32                 `protobuf:"varint,2,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Compress bool                   `protobuf:"varint,3,opt,name=compress,proto3" json:"compress,omitempty"`
+	Encrypt  bool                   `protobuf:"varint,4,opt,name=encrypt,proto3" json:"encrypt,omitempty"`
+	KeyName  string                 `protobuf:"bytes,5,opt,name=key_name,json=keyName,proto3" json:"key_name,omitempty"` // with encrypt; empty: the default key
+	// It only sets encryption. The catalog keeps erasure and compress equal to those of the next shorter rule.
+	Inherits      bool `protobuf:"varint,230,opt,name=inherits,proto3" json:"inherits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -101,6 +103,343 @@ func (x *EncodingRule) GetKeyName() string {
 	return ""
 }
 
+func (x *EncodingRule) GetInherits() bool {
+	if x != nil {
+		return x.Inherits
+	}
+	return false
+}
+
+// encoding row: C/<tenant>. A tenant without rules has none.
+type EncodingRules struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rules         []*EncodingRule        `protobuf:"bytes,1,rep,name=rules,proto3" json:"rules,omitempty"`       // by prefix
+	Version       uint64                 `protobuf:"fixed64,2,opt,name=version,proto3" json:"version,omitempty"` // a hash of the rules, so that it stays valid when a catalog is restored; 0: no rules
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EncodingRules) Reset() {
+	*x = EncodingRules{}
+	mi := &file_messages_encoding_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncodingRules) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncodingRules) ProtoMessage() {}
+
+func (x *EncodingRules) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_encoding_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncodingRules.ProtoReflect.Descriptor instead.
+func (*EncodingRules) Descriptor() ([]byte, []int) {
+	return file_messages_encoding_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *EncodingRules) GetRules() []*EncodingRule {
+	if x != nil {
+		return x.Rules
+	}
+	return nil
+}
+
+func (x *EncodingRules) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+// Sets or removes the rule of rule.prefix. The result's id is 1 if that prefix had a rule.
+type SetEncoding struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Rule   *EncodingRule          `protobuf:"bytes,2,opt,name=rule,proto3" json:"rule,omitempty"`
+	Remove bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	// Only encrypt and key_name change. Without encrypt, they become those of the next shorter rule.
+	OnlyEncryption bool `protobuf:"varint,4,opt,name=only_encryption,json=onlyEncryption,proto3" json:"only_encryption,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *SetEncoding) Reset() {
+	*x = SetEncoding{}
+	mi := &file_messages_encoding_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetEncoding) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetEncoding) ProtoMessage() {}
+
+func (x *SetEncoding) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_encoding_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetEncoding.ProtoReflect.Descriptor instead.
+func (*SetEncoding) Descriptor() ([]byte, []int) {
+	return file_messages_encoding_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetEncoding) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SetEncoding) GetRule() *EncodingRule {
+	if x != nil {
+		return x.Rule
+	}
+	return nil
+}
+
+func (x *SetEncoding) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *SetEncoding) GetOnlyEncryption() bool {
+	if x != nil {
+		return x.OnlyEncryption
+	}
+	return false
+}
+
+// What a rule would save, extrapolated from the first files with its prefix.
+type EncodingEstimate struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Files          uint64                 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
+	ContentBytes   uint64                 `protobuf:"varint,2,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"`
+	Partial        bool                   `protobuf:"varint,3,opt,name=partial,proto3" json:"partial,omitempty"`                               // there are more files
+	SampledBytes   uint64                 `protobuf:"varint,4,opt,name=sampled_bytes,json=sampledBytes,proto3" json:"sampled_bytes,omitempty"` // of content that was read and compressed
+	DiskBytes      uint64                 `protobuf:"varint,5,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	DiskBytesAfter uint64                 `protobuf:"varint,6,opt,name=disk_bytes_after,json=diskBytesAfter,proto3" json:"disk_bytes_after,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *EncodingEstimate) Reset() {
+	*x = EncodingEstimate{}
+	mi := &file_messages_encoding_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EncodingEstimate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EncodingEstimate) ProtoMessage() {}
+
+func (x *EncodingEstimate) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_encoding_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EncodingEstimate.ProtoReflect.Descriptor instead.
+func (*EncodingEstimate) Descriptor() ([]byte, []int) {
+	return file_messages_encoding_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EncodingEstimate) GetFiles() uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *EncodingEstimate) GetContentBytes() uint64 {
+	if x != nil {
+		return x.ContentBytes
+	}
+	return 0
+}
+
+func (x *EncodingEstimate) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
+func (x *EncodingEstimate) GetSampledBytes() uint64 {
+	if x != nil {
+		return x.SampledBytes
+	}
+	return 0
+}
+
+func (x *EncodingEstimate) GetDiskBytes() uint64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
+func (x *EncodingEstimate) GetDiskBytesAfter() uint64 {
+	if x != nil {
+		return x.DiskBytesAfter
+	}
+	return 0
+}
+
+// The live content that one key has encrypted.
+type ContentByKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           uint64                 `protobuf:"fixed64,1,opt,name=key,proto3" json:"key,omitempty"`
+	ContentBytes  int64                  `protobuf:"varint,2,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContentByKey) Reset() {
+	*x = ContentByKey{}
+	mi := &file_messages_encoding_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContentByKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContentByKey) ProtoMessage() {}
+
+func (x *ContentByKey) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_encoding_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContentByKey.ProtoReflect.Descriptor instead.
+func (*ContentByKey) Descriptor() ([]byte, []int) {
+	return file_messages_encoding_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ContentByKey) GetKey() uint64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *ContentByKey) GetContentBytes() int64 {
+	if x != nil {
+		return x.ContentBytes
+	}
+	return 0
+}
+
+// The live records of all volumes with one scheme that can lose the same number of members.
+type ContentByScheme struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Erasure       uint32                 `protobuf:"varint,1,opt,name=erasure,proto3" json:"erasure,omitempty"`
+	Tolerates     int32                  `protobuf:"zigzag32,2,opt,name=tolerates,proto3" json:"tolerates,omitempty"`
+	ContentBytes  int64                  `protobuf:"varint,3,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"`
+	DiskBytes     int64                  `protobuf:"varint,4,opt,name=disk_bytes,json=diskBytes,proto3" json:"disk_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContentByScheme) Reset() {
+	*x = ContentByScheme{}
+	mi := &file_messages_encoding_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContentByScheme) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContentByScheme) ProtoMessage() {}
+
+func (x *ContentByScheme) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_encoding_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContentByScheme.ProtoReflect.Descriptor instead.
+func (*ContentByScheme) Descriptor() ([]byte, []int) {
+	return file_messages_encoding_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ContentByScheme) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *ContentByScheme) GetTolerates() int32 {
+	if x != nil {
+		return x.Tolerates
+	}
+	return 0
+}
+
+func (x *ContentByScheme) GetContentBytes() int64 {
+	if x != nil {
+		return x.ContentBytes
+	}
+	return 0
+}
+
+func (x *ContentByScheme) GetDiskBytes() int64 {
+	if x != nil {
+		return x.DiskBytes
+	}
+	return 0
+}
+
 // Describes a record whose body is compressed or encrypted. Only the edge reads such a body (store/codec).
 type Encoding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -113,7 +452,7 @@ type Encoding struct {
 
 func (x *Encoding) Reset() {
 	*x = Encoding{}
-	mi := &file_messages_encoding_proto_msgTypes[1]
+	mi := &file_messages_encoding_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -125,7 +464,7 @@ func (x *Encoding) String() string {
 func (*Encoding) ProtoMessage() {}
 
 func (x *Encoding) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_encoding_proto_msgTypes[1]
+	mi := &file_messages_encoding_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -138,7 +477,7 @@ func (x *Encoding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encoding.ProtoReflect.Descriptor instead.
 func (*Encoding) Descriptor() ([]byte, []int) {
-	return file_messages_encoding_proto_rawDescGZIP(), []int{1}
+	return file_messages_encoding_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Encoding) GetContentBytes() uint32 {
@@ -174,7 +513,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_messages_encoding_proto_msgTypes[2]
+	mi := &file_messages_encoding_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +525,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_encoding_proto_msgTypes[2]
+	mi := &file_messages_encoding_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +538,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_messages_encoding_proto_rawDescGZIP(), []int{2}
+	return file_messages_encoding_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Encryption) GetMode() uint32 {
@@ -235,7 +574,7 @@ type FragmentChecksums struct {
 
 func (x *FragmentChecksums) Reset() {
 	*x = FragmentChecksums{}
-	mi := &file_messages_encoding_proto_msgTypes[3]
+	mi := &file_messages_encoding_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -247,7 +586,7 @@ func (x *FragmentChecksums) String() string {
 func (*FragmentChecksums) ProtoMessage() {}
 
 func (x *FragmentChecksums) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_encoding_proto_msgTypes[3]
+	mi := &file_messages_encoding_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -260,7 +599,7 @@ func (x *FragmentChecksums) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentChecksums.ProtoReflect.Descriptor instead.
 func (*FragmentChecksums) Descriptor() ([]byte, []int) {
-	return file_messages_encoding_proto_rawDescGZIP(), []int{3}
+	return file_messages_encoding_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FragmentChecksums) GetBodyBytes() uint32 {
@@ -295,7 +634,7 @@ type FragmentHolder struct {
 
 func (x *FragmentHolder) Reset() {
 	*x = FragmentHolder{}
-	mi := &file_messages_encoding_proto_msgTypes[4]
+	mi := &file_messages_encoding_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +646,7 @@ func (x *FragmentHolder) String() string {
 func (*FragmentHolder) ProtoMessage() {}
 
 func (x *FragmentHolder) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_encoding_proto_msgTypes[4]
+	mi := &file_messages_encoding_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +659,7 @@ func (x *FragmentHolder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FragmentHolder.ProtoReflect.Descriptor instead.
 func (*FragmentHolder) Descriptor() ([]byte, []int) {
-	return file_messages_encoding_proto_rawDescGZIP(), []int{4}
+	return file_messages_encoding_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FragmentHolder) GetNode() string {
@@ -342,13 +681,39 @@ var File_messages_encoding_proto protoreflect.FileDescriptor
 const file_messages_encoding_proto_rawDesc = "" +
 	"\n" +
 	"\x17messages/encoding.proto\x12\n" +
-	"tiercel.v1\"\x91\x01\n" +
+	"tiercel.v1\"\xae\x01\n" +
 	"\fEncodingRule\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x18\n" +
 	"\aerasure\x18\x02 \x01(\rR\aerasure\x12\x1a\n" +
 	"\bcompress\x18\x03 \x01(\bR\bcompress\x12\x18\n" +
 	"\aencrypt\x18\x04 \x01(\bR\aencrypt\x12\x19\n" +
-	"\bkey_name\x18\x05 \x01(\tR\akeyName\"Y\n" +
+	"\bkey_name\x18\x05 \x01(\tR\akeyName\x12\x1b\n" +
+	"\binherits\x18\xe6\x01 \x01(\bR\binherits\"Y\n" +
+	"\rEncodingRules\x12.\n" +
+	"\x05rules\x18\x01 \x03(\v2\x18.tiercel.v1.EncodingRuleR\x05rules\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x06R\aversion\"\x94\x01\n" +
+	"\vSetEncoding\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12,\n" +
+	"\x04rule\x18\x02 \x01(\v2\x18.tiercel.v1.EncodingRuleR\x04rule\x12\x16\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\x12'\n" +
+	"\x0fonly_encryption\x18\x04 \x01(\bR\x0eonlyEncryption\"\xd5\x01\n" +
+	"\x10EncodingEstimate\x12\x14\n" +
+	"\x05files\x18\x01 \x01(\x04R\x05files\x12#\n" +
+	"\rcontent_bytes\x18\x02 \x01(\x04R\fcontentBytes\x12\x18\n" +
+	"\apartial\x18\x03 \x01(\bR\apartial\x12#\n" +
+	"\rsampled_bytes\x18\x04 \x01(\x04R\fsampledBytes\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x05 \x01(\x04R\tdiskBytes\x12(\n" +
+	"\x10disk_bytes_after\x18\x06 \x01(\x04R\x0ediskBytesAfter\"E\n" +
+	"\fContentByKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x06R\x03key\x12#\n" +
+	"\rcontent_bytes\x18\x02 \x01(\x03R\fcontentBytes\"\x8d\x01\n" +
+	"\x0fContentByScheme\x12\x18\n" +
+	"\aerasure\x18\x01 \x01(\rR\aerasure\x12\x1c\n" +
+	"\ttolerates\x18\x02 \x01(\x11R\ttolerates\x12#\n" +
+	"\rcontent_bytes\x18\x03 \x01(\x03R\fcontentBytes\x12\x1d\n" +
+	"\n" +
+	"disk_bytes\x18\x04 \x01(\x03R\tdiskBytes\"Y\n" +
 	"\bEncoding\x12#\n" +
 	"\rcontent_bytes\x18\x01 \x01(\rR\fcontentBytes\x12\x16\n" +
 	"\x06crc32c\x18\x02 \x01(\aR\x06crc32c\x12\x10\n" +
@@ -380,20 +745,27 @@ func file_messages_encoding_proto_rawDescGZIP() []byte {
 	return file_messages_encoding_proto_rawDescData
 }
 
-var file_messages_encoding_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_messages_encoding_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_messages_encoding_proto_goTypes = []any{
 	(*EncodingRule)(nil),      // 0: tiercel.v1.EncodingRule
-	(*Encoding)(nil),          // 1: tiercel.v1.Encoding
-	(*Encryption)(nil),        // 2: tiercel.v1.Encryption
-	(*FragmentChecksums)(nil), // 3: tiercel.v1.FragmentChecksums
-	(*FragmentHolder)(nil),    // 4: tiercel.v1.FragmentHolder
+	(*EncodingRules)(nil),     // 1: tiercel.v1.EncodingRules
+	(*SetEncoding)(nil),       // 2: tiercel.v1.SetEncoding
+	(*EncodingEstimate)(nil),  // 3: tiercel.v1.EncodingEstimate
+	(*ContentByKey)(nil),      // 4: tiercel.v1.ContentByKey
+	(*ContentByScheme)(nil),   // 5: tiercel.v1.ContentByScheme
+	(*Encoding)(nil),          // 6: tiercel.v1.Encoding
+	(*Encryption)(nil),        // 7: tiercel.v1.Encryption
+	(*FragmentChecksums)(nil), // 8: tiercel.v1.FragmentChecksums
+	(*FragmentHolder)(nil),    // 9: tiercel.v1.FragmentHolder
 }
 var file_messages_encoding_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	0, // 0: tiercel.v1.EncodingRules.rules:type_name -> tiercel.v1.EncodingRule
+	0, // 1: tiercel.v1.SetEncoding.rule:type_name -> tiercel.v1.EncodingRule
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_messages_encoding_proto_init() }
@@ -407,7 +779,7 @@ func file_messages_encoding_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_encoding_proto_rawDesc), len(file_messages_encoding_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

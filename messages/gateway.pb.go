@@ -998,6 +998,7 @@ type EditVersions struct {
 	//	*EditVersions_Lifecycle
 	//	*EditVersions_Release
 	//	*EditVersions_MoveDirectory
+	//	*EditVersions_Encoding
 	Kind          isEditVersions_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1110,6 +1111,15 @@ func (x *EditVersions) GetMoveDirectory() *MoveDirectory {
 	return nil
 }
 
+func (x *EditVersions) GetEncoding() *SetEncoding {
+	if x != nil {
+		if x, ok := x.Kind.(*EditVersions_Encoding); ok {
+			return x.Encoding
+		}
+	}
+	return nil
+}
+
 type isEditVersions_Kind interface {
 	isEditVersions_Kind()
 }
@@ -1142,6 +1152,10 @@ type EditVersions_MoveDirectory struct {
 	MoveDirectory *MoveDirectory `protobuf:"bytes,6,opt,name=move_directory,json=moveDirectory,proto3,oneof"`
 }
 
+type EditVersions_Encoding struct {
+	Encoding *SetEncoding `protobuf:"bytes,230,opt,name=encoding,proto3,oneof"`
+}
+
 func (*EditVersions_Bucket) isEditVersions_Kind() {}
 
 func (*EditVersions_Multipart) isEditVersions_Kind() {}
@@ -1155,6 +1169,8 @@ func (*EditVersions_Lifecycle) isEditVersions_Kind() {}
 func (*EditVersions_Release) isEditVersions_Kind() {}
 
 func (*EditVersions_MoveDirectory) isEditVersions_Kind() {}
+
+func (*EditVersions_Encoding) isEditVersions_Kind() {}
 
 // Answered by MutationReply.
 type EditLink struct {
@@ -1553,7 +1569,7 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aCompose\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x121\n" +
 	"\acompose\x18\x02 \x01(\v2\x17.tiercel.v1.ComposeFileR\acompose\x12'\n" +
-	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\xd0\x03\n" +
+	"\x0fidempotency_key\x18\x03 \x01(\tR\x0eidempotencyKey\"\x88\x04\n" +
 	"\fEditVersions\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x122\n" +
 	"\x06bucket\x18F \x01(\v2\x18.tiercel.v1.ChangeBucketH\x00R\x06bucket\x12;\n" +
@@ -1562,7 +1578,8 @@ const file_messages_gateway_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\v2\x19.tiercel.v1.ChangeVersionH\x00R\aversion\x128\n" +
 	"\tlifecycle\x18\x04 \x01(\v2\x18.tiercel.v1.SetLifecycleH\x00R\tlifecycle\x125\n" +
 	"\arelease\x18\x05 \x01(\v2\x19.tiercel.v1.ChangeReleaseH\x00R\arelease\x12B\n" +
-	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectoryB\x06\n" +
+	"\x0emove_directory\x18\x06 \x01(\v2\x19.tiercel.v1.MoveDirectoryH\x00R\rmoveDirectory\x126\n" +
+	"\bencoding\x18\xe6\x01 \x01(\v2\x17.tiercel.v1.SetEncodingH\x00R\bencodingB\x06\n" +
 	"\x04kind\"f\n" +
 	"\bEditLink\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12.\n" +
@@ -1640,8 +1657,9 @@ var file_messages_gateway_proto_goTypes = []any{
 	(*SetLifecycle)(nil),    // 34: tiercel.v1.SetLifecycle
 	(*ChangeRelease)(nil),   // 35: tiercel.v1.ChangeRelease
 	(*MoveDirectory)(nil),   // 36: tiercel.v1.MoveDirectory
-	(*ChangeLink)(nil),      // 37: tiercel.v1.ChangeLink
-	(*ReaderPin)(nil),       // 38: tiercel.v1.ReaderPin
+	(*SetEncoding)(nil),     // 37: tiercel.v1.SetEncoding
+	(*ChangeLink)(nil),      // 38: tiercel.v1.ChangeLink
+	(*ReaderPin)(nil),       // 39: tiercel.v1.ReaderPin
 }
 var file_messages_gateway_proto_depIdxs = []int32{
 	20, // 0: tiercel.v1.Put.header:type_name -> tiercel.v1.Header
@@ -1682,22 +1700,23 @@ var file_messages_gateway_proto_depIdxs = []int32{
 	34, // 35: tiercel.v1.EditVersions.lifecycle:type_name -> tiercel.v1.SetLifecycle
 	35, // 36: tiercel.v1.EditVersions.release:type_name -> tiercel.v1.ChangeRelease
 	36, // 37: tiercel.v1.EditVersions.move_directory:type_name -> tiercel.v1.MoveDirectory
-	20, // 38: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
-	37, // 39: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
-	20, // 40: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
-	24, // 41: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
-	25, // 42: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
-	20, // 43: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
-	38, // 44: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
-	20, // 45: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
-	19, // 46: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
-	20, // 47: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
-	38, // 48: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	37, // 38: tiercel.v1.EditVersions.encoding:type_name -> tiercel.v1.SetEncoding
+	20, // 39: tiercel.v1.EditLink.header:type_name -> tiercel.v1.Header
+	38, // 40: tiercel.v1.EditLink.change:type_name -> tiercel.v1.ChangeLink
+	20, // 41: tiercel.v1.MutationReply.header:type_name -> tiercel.v1.Header
+	24, // 42: tiercel.v1.MutationReply.error:type_name -> tiercel.v1.Error
+	25, // 43: tiercel.v1.MutationReply.result:type_name -> tiercel.v1.CommandResult
+	20, // 44: tiercel.v1.UpdatePin.header:type_name -> tiercel.v1.Header
+	39, // 45: tiercel.v1.UpdatePin.pin:type_name -> tiercel.v1.ReaderPin
+	20, // 46: tiercel.v1.ListPins.header:type_name -> tiercel.v1.Header
+	19, // 47: tiercel.v1.ListPins.allowance_bytes:type_name -> tiercel.v1.ListPins.AllowanceBytesEntry
+	20, // 48: tiercel.v1.ListPinsReply.header:type_name -> tiercel.v1.Header
+	39, // 49: tiercel.v1.ListPinsReply.pins:type_name -> tiercel.v1.ReaderPin
+	50, // [50:50] is the sub-list for method output_type
+	50, // [50:50] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_messages_gateway_proto_init() }
@@ -1721,6 +1740,7 @@ func file_messages_gateway_proto_init() {
 		(*EditVersions_Lifecycle)(nil),
 		(*EditVersions_Release)(nil),
 		(*EditVersions_MoveDirectory)(nil),
+		(*EditVersions_Encoding)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

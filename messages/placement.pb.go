@@ -598,6 +598,7 @@ type ExplainPlacement struct {
 	Tier          uint32                 `protobuf:"varint,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	From          string                 `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,230,opt,name=erasure,proto3" json:"erasure,omitempty"` // that the rule of the path asks for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -660,6 +661,13 @@ func (x *ExplainPlacement) GetFrom() string {
 	return ""
 }
 
+func (x *ExplainPlacement) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
 type ExplainPlacementReply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *Header                `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -674,6 +682,8 @@ type ExplainPlacementReply struct {
 	WeightDisk    float64                `protobuf:"fixed64,10,opt,name=weight_disk,json=weightDisk,proto3" json:"weight_disk,omitempty"`
 	WeightLoad    float64                `protobuf:"fixed64,11,opt,name=weight_load,json=weightLoad,proto3" json:"weight_load,omitempty"`
 	WeightLatency float64                `protobuf:"fixed64,12,opt,name=weight_latency,json=weightLatency,proto3" json:"weight_latency,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,230,opt,name=erasure,proto3" json:"erasure,omitempty"`  // that the write would get
+	Fallback      string                 `protobuf:"bytes,231,opt,name=fallback,proto3" json:"fallback,omitempty"` // why it would get replicas in place of the requested scheme
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,6 +800,20 @@ func (x *ExplainPlacementReply) GetWeightLatency() float64 {
 		return x.WeightLatency
 	}
 	return 0
+}
+
+func (x *ExplainPlacementReply) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
+}
+
+func (x *ExplainPlacementReply) GetFallback() string {
+	if x != nil {
+		return x.Fallback
+	}
+	return ""
 }
 
 type JudgedWorker struct {
@@ -962,12 +986,13 @@ const file_messages_placement_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\v2\x1c.tiercel.v1.ExplainPlacementR\arequest\x12-\n" +
 	"\x05round\x18\x02 \x01(\v2\x17.tiercel.v1.VolumeRoundR\x05round\x12\x16\n" +
 	"\x06usable\x18\x03 \x03(\x04R\x06usable\x12\x16\n" +
-	"\x06chosen\x18\x04 \x03(\tR\x06chosen\"\xb0\x01\n" +
+	"\x06chosen\x18\x04 \x03(\tR\x06chosen\"\xcb\x01\n" +
 	"\x10ExplainPlacement\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12\x14\n" +
 	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x12\n" +
-	"\x04from\x18\x04 \x01(\tR\x04from:2\x92\xf4\x18.\b\x02\x12\x15ExplainPlacementReply\x1a\x11explain placement(\x01\"\xc2\x03\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x19\n" +
+	"\aerasure\x18\xe6\x01 \x01(\rR\aerasure:2\x92\xf4\x18.\b\x02\x12\x15ExplainPlacementReply\x1a\x11explain placement(\x01\"\xfa\x03\n" +
 	"\x15ExplainPlacementReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12\x12\n" +
@@ -984,7 +1009,9 @@ const file_messages_placement_proto_rawDesc = "" +
 	"weightDisk\x12\x1f\n" +
 	"\vweight_load\x18\v \x01(\x01R\n" +
 	"weightLoad\x12%\n" +
-	"\x0eweight_latency\x18\f \x01(\x01R\rweightLatency\"\xec\x01\n" +
+	"\x0eweight_latency\x18\f \x01(\x01R\rweightLatency\x12\x19\n" +
+	"\aerasure\x18\xe6\x01 \x01(\rR\aerasure\x12\x1b\n" +
+	"\bfallback\x18\xe7\x01 \x01(\tR\bfallback\"\xec\x01\n" +
 	"\fJudgedWorker\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x01R\x04free\x12\x12\n" +

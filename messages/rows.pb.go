@@ -2034,9 +2034,11 @@ type VolumeRow struct {
 	CreatedAt       uint64                 `protobuf:"varint,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // log index
 	RetiredAt       uint64                 `protobuf:"varint,14,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"` // log index of RetireVolume; 0: it was not
 	SealedUnixMs    int64                  `protobuf:"varint,15,opt,name=sealed_unix_ms,json=sealedUnixMs,proto3" json:"sealed_unix_ms,omitempty"`
-	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"`       // log index at which live_bytes fell to 0; 0 while it is above
-	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"`       // log index at which a file in it was last evicted; 0: never
-	LiveRecords     int64                  `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3" json:"live_records,omitempty"` // the number of records in live_bytes
+	EmptiedAt       uint64                 `protobuf:"varint,16,opt,name=emptied_at,json=emptiedAt,proto3" json:"emptied_at,omitempty"`           // log index at which live_bytes fell to 0; 0 while it is above
+	EvictedAt       uint64                 `protobuf:"varint,17,opt,name=evicted_at,json=evictedAt,proto3" json:"evicted_at,omitempty"`           // log index at which a file in it was last evicted; 0: never
+	LiveRecords     int64                  `protobuf:"varint,18,opt,name=live_records,json=liveRecords,proto3" json:"live_records,omitempty"`     // the number of records in live_bytes
+	ContentBytes    int64                  `protobuf:"varint,230,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"` // of those records
+	Encrypted       []*ContentByKey        `protobuf:"bytes,231,rep,name=encrypted,proto3" json:"encrypted,omitempty"`                            // the encrypted part of content_bytes, ascending by key
 	// Of a volume made while the licence had no replication for its tier; 0: as many as the tier wants.
 	LicensedCopies uint32 `protobuf:"varint,55,opt,name=licensed_copies,json=licensedCopies,proto3" json:"licensed_copies,omitempty"`
 	Large          bool   `protobuf:"varint,19,opt,name=large,proto3" json:"large,omitempty"` // while it is open, it takes only large writes
@@ -2205,6 +2207,20 @@ func (x *VolumeRow) GetLiveRecords() int64 {
 		return x.LiveRecords
 	}
 	return 0
+}
+
+func (x *VolumeRow) GetContentBytes() int64 {
+	if x != nil {
+		return x.ContentBytes
+	}
+	return 0
+}
+
+func (x *VolumeRow) GetEncrypted() []*ContentByKey {
+	if x != nil {
+		return x.Encrypted
+	}
+	return nil
 }
 
 func (x *VolumeRow) GetLicensedCopies() uint32 {
@@ -5239,7 +5255,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xbf\x06\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\x9e\a\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -5267,7 +5283,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"emptied_at\x18\x10 \x01(\x04R\temptiedAt\x12\x1d\n" +
 	"\n" +
 	"evicted_at\x18\x11 \x01(\x04R\tevictedAt\x12!\n" +
-	"\flive_records\x18\x12 \x01(\x03R\vliveRecords\x12'\n" +
+	"\flive_records\x18\x12 \x01(\x03R\vliveRecords\x12$\n" +
+	"\rcontent_bytes\x18\xe6\x01 \x01(\x03R\fcontentBytes\x127\n" +
+	"\tencrypted\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\tencrypted\x12'\n" +
 	"\x0flicensed_copies\x187 \x01(\rR\x0elicensedCopies\x12\x14\n" +
 	"\x05large\x18\x13 \x01(\bR\x05large\x12+\n" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
@@ -5730,9 +5748,10 @@ var file_messages_rows_proto_goTypes = []any{
 	(*Encryption)(nil),           // 58: tiercel.v1.Encryption
 	(*Release)(nil),              // 59: tiercel.v1.Release
 	(*ReleaseDirectoryRow)(nil),  // 60: tiercel.v1.ReleaseDirectoryRow
-	(*LifecycleTotals)(nil),      // 61: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 62: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 63: tiercel.v1.ChangeRelease
+	(*ContentByKey)(nil),         // 61: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 62: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 63: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 64: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -5757,52 +5776,53 @@ var file_messages_rows_proto_depIdxs = []int32{
 	0,  // 19: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	23, // 20: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	24, // 21: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	43, // 22: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
-	43, // 23: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	28, // 24: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	27, // 25: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	29, // 26: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 27: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	18, // 28: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	54, // 29: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	29, // 30: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	61, // 31: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	61, // 32: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	34, // 33: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	49, // 34: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	55, // 35: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 36: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	38, // 37: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 38: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 39: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	48, // 40: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	47, // 41: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	44, // 42: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	42, // 43: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	43, // 44: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	41, // 45: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	43, // 46: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	62, // 47: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	40, // 48: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 49: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 50: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	46, // 51: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	56, // 52: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	59, // 53: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 54: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	63, // 55: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	59, // 56: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 57: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 58: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	19, // 59: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	19, // 60: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	19, // 61: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	59, // 62: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	61, // 22: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	43, // 23: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
+	43, // 24: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
+	28, // 25: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	27, // 26: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	29, // 27: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 28: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	18, // 29: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	54, // 30: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	29, // 31: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	62, // 32: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	62, // 33: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	34, // 34: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	49, // 35: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	55, // 36: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 37: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	38, // 38: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 39: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 40: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	48, // 41: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	47, // 42: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	44, // 43: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	42, // 44: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	43, // 45: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	41, // 46: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	43, // 47: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	63, // 48: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	40, // 49: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 50: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 51: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	46, // 52: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	56, // 53: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	59, // 54: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 55: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	64, // 56: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	59, // 57: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 58: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 59: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	19, // 60: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	19, // 61: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	19, // 62: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	59, // 63: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }

@@ -105,8 +105,9 @@ const (
 	EventRow_LINK_REMOVED        EventRow_Kind = 24
 	EventRow_LINK_PAUSED         EventRow_Kind = 25
 	EventRow_LINK_RESUMED        EventRow_Kind = 26
-	EventRow_LINK_TURNED         EventRow_Kind = 27 // subject: the link
-	EventRow_LIFECYCLE_CHANGED   EventRow_Kind = 28 // subject: the tenant
+	EventRow_LINK_TURNED         EventRow_Kind = 27  // subject: the link
+	EventRow_LIFECYCLE_CHANGED   EventRow_Kind = 28  // subject: the tenant
+	EventRow_ENCODING_CHANGED    EventRow_Kind = 230 // subject: the tenant
 	EventRow_FILES_EXPIRED       EventRow_Kind = 29
 	EventRow_FILES_EVICTED       EventRow_Kind = 30 // since the last such event
 	EventRow_FILE_LIMIT_SET      EventRow_Kind = 31
@@ -119,42 +120,43 @@ const (
 // Enum value maps for EventRow_Kind.
 var (
 	EventRow_Kind_name = map[int32]string{
-		0:  "UNKNOWN",
-		1:  "FOUNDED",
-		2:  "VERSION_RAISED",
-		3:  "TAKEN_OVER",
-		4:  "RECOVERED",
-		5:  "MASTER_ELECTED",
-		6:  "MASTER_CHOSEN",
-		7:  "WORKER_JOINED",
-		8:  "WORKER_RESTARTED",
-		9:  "WORKER_CHANGED",
-		10: "JOB_STARTED",
-		11: "JOB_CHANGED",
-		12: "BRAKE_ENGAGED",
-		13: "BRAKE_RELEASED",
-		14: "COPY_DAMAGED",
-		15: "CONTENT_LOST",
-		16: "SETTINGS_CHANGED",
-		17: "TIER_CHANGED",
-		18: "QUOTA_SET",
-		19: "QUOTA_REMOVED",
-		20: "LICENSE_INSTALLED",
-		21: "LICENSE_EXPIRED",
-		22: "LICENSE_REVIVED",
-		23: "LINK_ADDED",
-		24: "LINK_REMOVED",
-		25: "LINK_PAUSED",
-		26: "LINK_RESUMED",
-		27: "LINK_TURNED",
-		28: "LIFECYCLE_CHANGED",
-		29: "FILES_EXPIRED",
-		30: "FILES_EVICTED",
-		31: "FILE_LIMIT_SET",
-		32: "FILE_LIMIT_REMOVED",
-		33: "MAINTENANCE_STARTED",
-		34: "MAINTENANCE_ENDED",
-		35: "MAINTENANCE_EXPIRED",
+		0:   "UNKNOWN",
+		1:   "FOUNDED",
+		2:   "VERSION_RAISED",
+		3:   "TAKEN_OVER",
+		4:   "RECOVERED",
+		5:   "MASTER_ELECTED",
+		6:   "MASTER_CHOSEN",
+		7:   "WORKER_JOINED",
+		8:   "WORKER_RESTARTED",
+		9:   "WORKER_CHANGED",
+		10:  "JOB_STARTED",
+		11:  "JOB_CHANGED",
+		12:  "BRAKE_ENGAGED",
+		13:  "BRAKE_RELEASED",
+		14:  "COPY_DAMAGED",
+		15:  "CONTENT_LOST",
+		16:  "SETTINGS_CHANGED",
+		17:  "TIER_CHANGED",
+		18:  "QUOTA_SET",
+		19:  "QUOTA_REMOVED",
+		20:  "LICENSE_INSTALLED",
+		21:  "LICENSE_EXPIRED",
+		22:  "LICENSE_REVIVED",
+		23:  "LINK_ADDED",
+		24:  "LINK_REMOVED",
+		25:  "LINK_PAUSED",
+		26:  "LINK_RESUMED",
+		27:  "LINK_TURNED",
+		28:  "LIFECYCLE_CHANGED",
+		230: "ENCODING_CHANGED",
+		29:  "FILES_EXPIRED",
+		30:  "FILES_EVICTED",
+		31:  "FILE_LIMIT_SET",
+		32:  "FILE_LIMIT_REMOVED",
+		33:  "MAINTENANCE_STARTED",
+		34:  "MAINTENANCE_ENDED",
+		35:  "MAINTENANCE_EXPIRED",
 	}
 	EventRow_Kind_value = map[string]int32{
 		"UNKNOWN":             0,
@@ -186,6 +188,7 @@ var (
 		"LINK_RESUMED":        26,
 		"LINK_TURNED":         27,
 		"LIFECYCLE_CHANGED":   28,
+		"ENCODING_CHANGED":    230,
 		"FILES_EXPIRED":       29,
 		"FILES_EVICTED":       30,
 		"FILE_LIMIT_SET":      31,
@@ -1037,7 +1040,8 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSTARTED\x10\x01\x12\v\n" +
 	"\aSILENCE\x10\x02\x12\x0f\n" +
-	"\vHANDED_OVER\x10\x03\"\xf1\t\n" +
+	"\vHANDED_OVER\x10\x03\"\x88\n" +
+	"\n" +
 	"\bEventRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\n" +
@@ -1054,7 +1058,7 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\tjob_state\x18\v \x01(\x0e2\x14.tiercel.v1.JobStateR\bjobState\x127\n" +
 	"\fold_settings\x18\f \x01(\v2\x14.tiercel.v1.SettingsR\voldSettings\x127\n" +
 	"\fnew_settings\x18\r \x01(\v2\x14.tiercel.v1.SettingsR\vnewSettings\x12+\n" +
-	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xb7\x05\n" +
+	"\x05files\x18\x0e \x01(\v2\x15.tiercel.v1.FileCountR\x05files\"\xce\x05\n" +
 	"\x04Kind\x12\v\n" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aFOUNDED\x10\x01\x12\x12\n" +
@@ -1087,7 +1091,8 @@ const file_messages_watch_proto_rawDesc = "" +
 	"\vLINK_PAUSED\x10\x19\x12\x10\n" +
 	"\fLINK_RESUMED\x10\x1a\x12\x0f\n" +
 	"\vLINK_TURNED\x10\x1b\x12\x15\n" +
-	"\x11LIFECYCLE_CHANGED\x10\x1c\x12\x11\n" +
+	"\x11LIFECYCLE_CHANGED\x10\x1c\x12\x15\n" +
+	"\x10ENCODING_CHANGED\x10\xe6\x01\x12\x11\n" +
 	"\rFILES_EXPIRED\x10\x1d\x12\x11\n" +
 	"\rFILES_EVICTED\x10\x1e\x12\x12\n" +
 	"\x0eFILE_LIMIT_SET\x10\x1f\x12\x16\n" +

@@ -8,6 +8,13 @@ import (
 // MaxBodyBytes limits the stored body of a record: MaxExtentBytes of content, and the overhead of its encoding.
 const MaxBodyBytes = MaxExtentBytes + 4<<10
 
+// Values of DetailReason in errors about encoding rules.
+const (
+	ReasonRulesChanged = "rules_changed" // conflict: a write has applied outdated rules
+	ReasonTooFewHosts  = "too_few_hosts" // a scheme has more fragments than the cluster has hosts
+	ReasonWeakScheme   = "weak_scheme"   // a scheme survives fewer lost hosts than its tier
+)
+
 // Limits of a Scheme.
 const (
 	MinDataFragments   = 2
