@@ -781,6 +781,7 @@ type LostPart struct {
 	Buckets       []*NamedBucket         `protobuf:"bytes,70,rep,name=buckets,proto3" json:"buckets,omitempty"`        // all as of committed, then those that later entries have changed
 	Releases      []*ListedRelease       `protobuf:"bytes,9,rep,name=releases,proto3" json:"releases,omitempty"`       // published, changed or activated in that part
 	Volumes       []uint64               `protobuf:"varint,7,rep,packed,name=volumes,proto3" json:"volumes,omitempty"` // created in that part; their copies are quarantined
+	Coded         []*VolumeRow           `protobuf:"bytes,210,rep,name=coded,proto3" json:"coded,omitempty"`           // the coded volumes with content of away and uploads
 	Tenants       []*NamedTenant         `protobuf:"bytes,8,rep,name=tenants,proto3" json:"tenants,omitempty"`         // as of committed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -882,6 +883,13 @@ func (x *LostPart) GetReleases() []*ListedRelease {
 func (x *LostPart) GetVolumes() []uint64 {
 	if x != nil {
 		return x.Volumes
+	}
+	return nil
+}
+
+func (x *LostPart) GetCoded() []*VolumeRow {
+	if x != nil {
+		return x.Coded
 	}
 	return nil
 }
@@ -1082,7 +1090,7 @@ const file_messages_archive_proto_rawDesc = "" +
 	"intervalMs\x12\x18\n" +
 	"\afailure\x18\n" +
 	" \x01(\tR\afailure\x12!\n" +
-	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xc5\x03\n" +
+	"\fstored_bytes\x18\v \x01(\x04R\vstoredBytes\"\xf3\x03\n" +
 	"\bLostPart\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x1c\n" +
 	"\tcommitted\x18\x02 \x01(\x04R\tcommitted\x120\n" +
@@ -1093,7 +1101,8 @@ const file_messages_archive_proto_rawDesc = "" +
 	"\auploads\x18G \x03(\v2\x16.tiercel.v1.LostUploadR\auploads\x121\n" +
 	"\abuckets\x18F \x03(\v2\x17.tiercel.v1.NamedBucketR\abuckets\x125\n" +
 	"\breleases\x18\t \x03(\v2\x19.tiercel.v1.ListedReleaseR\breleases\x12\x18\n" +
-	"\avolumes\x18\a \x03(\x04R\avolumes\x121\n" +
+	"\avolumes\x18\a \x03(\x04R\avolumes\x12,\n" +
+	"\x05coded\x18\xd2\x01 \x03(\v2\x15.tiercel.v1.VolumeRowR\x05coded\x121\n" +
 	"\atenants\x18\b \x03(\v2\x17.tiercel.v1.NamedTenantR\atenants\"\x82\x01\n" +
 	"\n" +
 	"LostUpload\x12\x16\n" +
@@ -1140,9 +1149,10 @@ var file_messages_archive_proto_goTypes = []any{
 	(*ClusterRow)(nil),           // 18: tiercel.v1.ClusterRow
 	(*NamedBucket)(nil),          // 19: tiercel.v1.NamedBucket
 	(*ListedRelease)(nil),        // 20: tiercel.v1.ListedRelease
-	(*NamedTenant)(nil),          // 21: tiercel.v1.NamedTenant
-	(*ListedUpload)(nil),         // 22: tiercel.v1.ListedUpload
-	(*FileRow)(nil),              // 23: tiercel.v1.FileRow
+	(*VolumeRow)(nil),            // 21: tiercel.v1.VolumeRow
+	(*NamedTenant)(nil),          // 22: tiercel.v1.NamedTenant
+	(*ListedUpload)(nil),         // 23: tiercel.v1.ListedUpload
+	(*FileRow)(nil),              // 24: tiercel.v1.FileRow
 }
 var file_messages_archive_proto_depIdxs = []int32{
 	14, // 0: tiercel.v1.JournalSegment.entries:type_name -> tiercel.v1.LogEntry
@@ -1167,15 +1177,16 @@ var file_messages_archive_proto_depIdxs = []int32{
 	12, // 19: tiercel.v1.LostPart.uploads:type_name -> tiercel.v1.LostUpload
 	19, // 20: tiercel.v1.LostPart.buckets:type_name -> tiercel.v1.NamedBucket
 	20, // 21: tiercel.v1.LostPart.releases:type_name -> tiercel.v1.ListedRelease
-	21, // 22: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
-	22, // 23: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
-	13, // 24: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
-	23, // 25: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	21, // 22: tiercel.v1.LostPart.coded:type_name -> tiercel.v1.VolumeRow
+	22, // 23: tiercel.v1.LostPart.tenants:type_name -> tiercel.v1.NamedTenant
+	23, // 24: tiercel.v1.LostUpload.upload:type_name -> tiercel.v1.ListedUpload
+	13, // 25: tiercel.v1.LostUpload.parts:type_name -> tiercel.v1.LostFile
+	24, // 26: tiercel.v1.LostFile.row:type_name -> tiercel.v1.FileRow
+	27, // [27:27] is the sub-list for method output_type
+	27, // [27:27] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_messages_archive_proto_init() }

@@ -4925,6 +4925,7 @@ type VolumeTotals_Class struct {
 	VerifiedCopies uint32                 `protobuf:"varint,2,opt,name=verified_copies,json=verifiedCopies,proto3" json:"verified_copies,omitempty"`
 	Content        ContentState           `protobuf:"varint,3,opt,name=content,proto3,enum=tiercel.v1.ContentState" json:"content,omitempty"` // unspecified if all live data can be read
 	LiveBytes      int64                  `protobuf:"varint,4,opt,name=live_bytes,json=liveBytes,proto3" json:"live_bytes,omitempty"`         // without retiring volumes
+	Erasure        uint32                 `protobuf:"varint,210,opt,name=erasure,proto3" json:"erasure,omitempty"`                            // if not 0, verified_copies counts distinct fragments, and live_bytes is that of one
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -4983,6 +4984,13 @@ func (x *VolumeTotals_Class) GetContent() ContentState {
 func (x *VolumeTotals_Class) GetLiveBytes() int64 {
 	if x != nil {
 		return x.LiveBytes
+	}
+	return 0
+}
+
+func (x *VolumeTotals_Class) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
 	}
 	return 0
 }
@@ -5133,7 +5141,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\tcontinues\x18\x01 \x01(\bR\tcontinues\x12\x18\n" +
 	"\adropped\x18\x02 \x03(\x04R\adropped\x12,\n" +
 	"\x04next\x18\x03 \x01(\v2\x18.tiercel.v1.VolumeCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xd5\x03\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xf0\x03\n" +
 	"\fVolumeTotals\x128\n" +
 	"\aclasses\x18\x01 \x03(\v2\x1e.tiercel.v1.VolumeTotals.ClassR\aclasses\x12\x1b\n" +
 	"\traw_bytes\x18\x02 \x01(\x03R\brawBytes\x12+\n" +
@@ -5142,13 +5150,14 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"await_scan\x18\x04 \x01(\x03R\tawaitScan\x12\x1b\n" +
 	"\tby_worker\x18\x05 \x03(\x04R\bbyWorker\x129\n" +
 	"\tby_scheme\x18\xe6\x01 \x03(\v2\x1b.tiercel.v1.ContentBySchemeR\bbyScheme\x120\n" +
-	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x1a\x97\x01\n" +
+	"\x06by_key\x18\xe7\x01 \x03(\v2\x18.tiercel.v1.ContentByKeyR\x05byKey\x1a\xb2\x01\n" +
 	"\x05Class\x12\x12\n" +
 	"\x04tier\x18\x01 \x01(\rR\x04tier\x12'\n" +
 	"\x0fverified_copies\x18\x02 \x01(\rR\x0everifiedCopies\x122\n" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
-	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\"\xb0\t\n" +
+	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\x12\x19\n" +
+	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xb0\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +

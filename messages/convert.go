@@ -2,7 +2,6 @@ package messages
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -159,10 +158,10 @@ func StateName(s WorkerState) string {
 	return "unknown"
 }
 
-// OnlyOn reports whether a node has the only verified copy of content in use.
+// OnlyOn reports whether content in use cannot be read from the verified members without that of a node.
 func (x *VolumeRow) OnlyOn(node string) bool {
 	return x.GetLiveBytes() != 0 && x.MemberOn(node) != nil &&
-		!slices.ContainsFunc(x.Members, func(m *VolumeMember) bool { return m.Node != node && m.Verified })
+		x.Tolerates(func(m *VolumeMember) bool { return m.Node != node && m.Verified }) < 0
 }
 
 // MemberOn returns the copy of a volume that a node holds; nil if it is no member, or the row is nil.

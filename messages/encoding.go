@@ -1,7 +1,9 @@
 package messages
 
 import (
+	"cmp"
 	"math/bits"
+	"slices"
 
 	"tiercel/cluster/model"
 )
@@ -47,4 +49,34 @@ func (x *VolumeRow) Distinct(good func(*VolumeMember) bool) int {
 // Tolerates returns how many of the good members a volume can lose. It is negative if they are too few to read it.
 func (x *VolumeRow) Tolerates(good func(*VolumeMember) bool) int {
 	return x.Distinct(good) - x.Scheme().Data()
+}
+
+// Whole reports whether a member is known to have all of its sealed volume, or of its fragment.
+func (x *VolumeMember) Whole() bool { return x.GetVerified() && !x.GetDamaged() }
+
+// Holders returns all members of a coded volume in the order in which to read them: whole, unverified, damaged, and
+// unfinished ones. Those on offline nodes come last; offline may be nil. It returns nil for a replicated volume.
+func (x *VolumeRow) Holders(offline func(node string) bool) (holders []*FragmentHolder) {
+	if !x.Scheme().Coded() {
+		return nil
+	}
+	rank := func(m *VolumeMember) int {
+		switch {
+		case offline != nil && offline(m.Node):
+			return 4
+		case m.Damaged:
+			return 2
+		case m.Verified:
+			return 0
+		case m.Job == 0 && !m.Absent:
+			return 1
+		}
+		return 3
+	}
+	for _, m := range slices.SortedStableFunc(slices.Values(x.Members), func(a, b *VolumeMember) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Fragment, b.Fragment))
+	}) {
+		holders = append(holders, &FragmentHolder{Node: m.Node, Fragment: m.Fragment})
+	}
+	return holders
 }

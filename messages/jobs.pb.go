@@ -185,6 +185,8 @@ type JobStep struct {
 	Node          string                 `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	CopiedBytes   uint64                 `protobuf:"varint,6,opt,name=copied_bytes,json=copiedBytes,proto3" json:"copied_bytes,omitempty"` // how much of the volume the worker has
+	Fragment      uint32                 `protobuf:"varint,210,opt,name=fragment,proto3" json:"fragment,omitempty"`                        // of a member that is added to a coded volume
+	Offline       []string               `protobuf:"bytes,211,rep,name=offline,proto3" json:"offline,omitempty"`                           // members that do not report to the master
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -259,6 +261,20 @@ func (x *JobStep) GetCopiedBytes() uint64 {
 		return x.CopiedBytes
 	}
 	return 0
+}
+
+func (x *JobStep) GetFragment() uint32 {
+	if x != nil {
+		return x.Fragment
+	}
+	return 0
+}
+
+func (x *JobStep) GetOffline() []string {
+	if x != nil {
+		return x.Offline
+	}
+	return nil
 }
 
 type ScrubTarget struct {
@@ -485,14 +501,16 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x04done\x18\a \x01(\bR\x04done\x121\n" +
 	"\atargets\x18\b \x03(\v2\x17.tiercel.v1.ScrubTargetR\atargets\x12\x1f\n" +
 	"\vadopt_below\x18\t \x01(\x04R\n" +
-	"adoptBelow\"\xa5\x01\n" +
+	"adoptBelow\"\xdd\x01\n" +
 	"\aJobStep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
 	"\x06volume\x18\x03 \x01(\v2\x15.tiercel.v1.VolumeRowR\x06volume\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x10\n" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x12!\n" +
-	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\"n\n" +
+	"\fcopied_bytes\x18\x06 \x01(\x04R\vcopiedBytes\x12\x1b\n" +
+	"\bfragment\x18\xd2\x01 \x01(\rR\bfragment\x12\x19\n" +
+	"\aoffline\x18\xd3\x01 \x03(\tR\aoffline\"n\n" +
 	"\vScrubTarget\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.tiercel.v1.WorkerStateR\x05state\x12\x1c\n" +

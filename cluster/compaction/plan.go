@@ -142,20 +142,13 @@ func deadShare(row *messages.VolumeRow) float64 {
 // length returns the bytes of one copy of a volume.
 func length(row *messages.VolumeRow) uint64 { return max(row.SealedEnd, row.CommittedEnd) }
 
-// Damaged reports whether a volume has content and every copy that could have it is
-// damaged. No copy can be made from another one then, but most records of each are good,
-// and two copies are rarely bad in the same place.
+// Damaged reports whether a volume has content that cannot be read without a damaged member. Most records of such a
+// member are good, and two members are rarely bad in the same place.
 func Damaged(row *messages.VolumeRow) bool {
-	damaged := false
-	for _, m := range row.GetMembers() {
-		switch {
-		case m.Damaged:
-			damaged = true
-		case m.Verified, m.Job == 0: // good, or possibly good once its worker is back
-			return false
-		}
-	}
-	return damaged && row.GetLiveBytes() > 0
+	// Good, or possibly good once its worker is back.
+	good := func(m *messages.VolumeMember) bool { return !m.Damaged && (m.Verified || m.Job == 0) }
+	return row.GetLiveBytes() > 0 && slices.ContainsFunc(row.Members, (*messages.VolumeMember).GetDamaged) &&
+		row.Tolerates(good) < 0
 }
 
 // worthIt lists the volumes with enough dead bytes, the deadest first.

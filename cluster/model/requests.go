@@ -51,6 +51,15 @@ type PutRequest struct {
 	// Body is read once, to its end, in pieces as credit allows. It must return
 	// io.ErrUnexpectedEOF when it ends before Size.
 	Body io.Reader
+	// Stored is not empty if Body has the bodies of these records in place of the content. They are written unchanged,
+	// so no key is needed. Size and Checksum must describe the content.
+	Stored []StoredBody
+}
+
+// StoredBody describes the body of one record.
+type StoredBody struct {
+	Bytes    int
+	Encoding Encoding
 }
 
 // RetierRequest asks for one path or all files under a prefix in another tier.

@@ -122,8 +122,12 @@ func AllowsScheme(rows []*messages.TierRow, tier model.Tier, replicationFactor i
 		s.Parity() >= Wanted(rows, tier, replicationFactor)-1
 }
 
-// WantedOf returns how many copies a volume should have, capped by the licence under which it was created.
+// WantedOf returns how many copies a volume should have, capped by the licence under which it was created. A coded
+// volume wants one member for each fragment.
 func WantedOf(row *messages.VolumeRow, rows []*messages.TierRow, replicationFactor int) int {
+	if row.Scheme().Coded() {
+		return row.Scheme().Fragments()
+	}
 	wanted := Wanted(rows, model.Tier(row.GetTier()), replicationFactor)
 	if most := int(row.GetLicensedCopies()); most > 0 {
 		return min(wanted, most)
