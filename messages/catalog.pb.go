@@ -1563,9 +1563,10 @@ type ClusterStatusReply struct {
 	ExpireAfterMs uint64                 `protobuf:"varint,61,opt,name=expire_after_ms,json=expireAfterMs,proto3" json:"expire_after_ms,omitempty"` // pause before the master's next Expire; 0: none is needed
 	RemovedAt     uint64                 `protobuf:"varint,60,opt,name=removed_at,json=removedAt,proto3" json:"removed_at,omitempty"`               // log index of the newest command that removed a file from its path
 	Expiry        *ExpiryRow             `protobuf:"bytes,62,opt,name=expiry,proto3" json:"expiry,omitempty"`
-	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"` // some file may be evicted
-	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`          // added by the gateway; empty without a master
-	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`      // likewise
+	Evictable     bool                   `protobuf:"varint,63,opt,name=evictable,proto3" json:"evictable,omitempty"`  // some file may be evicted
+	Reviewing     bool                   `protobuf:"varint,220,opt,name=reviewing,proto3" json:"reviewing,omitempty"` // the catalog is still searching for records that should have another scheme
+	Space         *SpaceReport           `protobuf:"bytes,64,opt,name=space,proto3" json:"space,omitempty"`           // added by the gateway; empty without a master
+	Network       *NetworkStatus         `protobuf:"bytes,80,opt,name=network,proto3" json:"network,omitempty"`       // likewise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1785,6 +1786,13 @@ func (x *ClusterStatusReply) GetExpiry() *ExpiryRow {
 func (x *ClusterStatusReply) GetEvictable() bool {
 	if x != nil {
 		return x.Evictable
+	}
+	return false
+}
+
+func (x *ClusterStatusReply) GetReviewing() bool {
+	if x != nil {
+		return x.Reviewing
 	}
 	return false
 }
@@ -4294,6 +4302,7 @@ type FindExtents struct {
 	Volumes       []uint64               `protobuf:"varint,2,rep,packed,name=volumes,proto3" json:"volumes,omitempty"`
 	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 	Rows          uint32                 `protobuf:"varint,4,opt,name=rows,proto3" json:"rows,omitempty"`
+	ToConvert     bool                   `protobuf:"varint,220,opt,name=to_convert,json=toConvert,proto3" json:"to_convert,omitempty"` // only the records that should have another scheme
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4354,6 +4363,13 @@ func (x *FindExtents) GetRows() uint32 {
 		return x.Rows
 	}
 	return 0
+}
+
+func (x *FindExtents) GetToConvert() bool {
+	if x != nil {
+		return x.ToConvert
+	}
+	return false
 }
 
 type FindExtentsReply struct {
@@ -4433,6 +4449,7 @@ type NamedExtent struct {
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // version id
 	Upload        uint64                 `protobuf:"varint,4,opt,name=upload,proto3" json:"upload,omitempty"`   // 0: a file
 	Extent        *Extent                `protobuf:"bytes,6,opt,name=extent,proto3" json:"extent,omitempty"`
+	Erasure       uint32                 `protobuf:"varint,220,opt,name=erasure,proto3" json:"erasure,omitempty"` // in a FindExtentsReply: the scheme that the record should have
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4500,6 +4517,13 @@ func (x *NamedExtent) GetExtent() *Extent {
 		return x.Extent
 	}
 	return nil
+}
+
+func (x *NamedExtent) GetErasure() uint32 {
+	if x != nil {
+		return x.Erasure
+	}
+	return 0
 }
 
 // Edge -> gateway: the rows of these volumes as a quorum sees them. A volume that is missing from the reply was
@@ -5157,7 +5181,7 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\acontent\x18\x03 \x01(\x0e2\x18.tiercel.v1.ContentStateR\acontent\x12\x1d\n" +
 	"\n" +
 	"live_bytes\x18\x04 \x01(\x03R\tliveBytes\x12\x19\n" +
-	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xb0\t\n" +
+	"\aerasure\x18\xd2\x01 \x01(\rR\aerasure\"\xcf\t\n" +
 	"\x12ClusterStatusReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x120\n" +
@@ -5189,7 +5213,8 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\n" +
 	"removed_at\x18< \x01(\x04R\tremovedAt\x12-\n" +
 	"\x06expiry\x18> \x01(\v2\x15.tiercel.v1.ExpiryRowR\x06expiry\x12\x1c\n" +
-	"\tevictable\x18? \x01(\bR\tevictable\x12-\n" +
+	"\tevictable\x18? \x01(\bR\tevictable\x12\x1d\n" +
+	"\treviewing\x18\xdc\x01 \x01(\bR\treviewing\x12-\n" +
 	"\x05space\x18@ \x01(\v2\x17.tiercel.v1.SpaceReportR\x05space\x123\n" +
 	"\anetwork\x18P \x01(\v2\x19.tiercel.v1.NetworkStatusR\anetwork\"X\n" +
 	"\aTierUse\x12\x12\n" +
@@ -5378,23 +5403,26 @@ const file_messages_catalog_proto_rawDesc = "" +
 	"\rfind_affected\x18\n" +
 	" \x01(\v2\x1d.tiercel.v1.FindAffectedReplyH\x00R\ffindAffected\x12/\n" +
 	"\x04link\x18\v \x01(\v2\x19.tiercel.v1.ReadLinkReplyH\x00R\x04linkB\x06\n" +
-	"\x04kind\"}\n" +
+	"\x04kind\"\x9d\x01\n" +
 	"\vFindExtents\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x12\n" +
-	"\x04rows\x18\x04 \x01(\rR\x04rows\"\xaa\x01\n" +
+	"\x04rows\x18\x04 \x01(\rR\x04rows\x12\x1e\n" +
+	"\n" +
+	"to_convert\x18\xdc\x01 \x01(\bR\ttoConvert\"\xaa\x01\n" +
 	"\x10FindExtentsReply\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12'\n" +
 	"\x05error\x18\x02 \x01(\v2\x11.tiercel.v1.ErrorR\x05error\x12-\n" +
 	"\x05found\x18\x03 \x03(\v2\x17.tiercel.v1.NamedExtentR\x05found\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\tR\x04next\"\x97\x01\n" +
+	"\x04next\x18\x04 \x01(\tR\x04next\"\xb2\x01\n" +
 	"\vNamedExtent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06upload\x18\x04 \x01(\x04R\x06upload\x12*\n" +
-	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\"\x80\x01\n" +
+	"\x06extent\x18\x06 \x01(\v2\x12.tiercel.v1.ExtentR\x06extent\x12\x19\n" +
+	"\aerasure\x18\xdc\x01 \x01(\rR\aerasure\"\x80\x01\n" +
 	"\x0fDescribeVolumes\x12*\n" +
 	"\x06header\x18\x01 \x01(\v2\x12.tiercel.v1.HeaderR\x06header\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\x04R\avolumes\x12'\n" +

@@ -3856,8 +3856,8 @@ func (x *RetireVolume) GetCause() string {
 	return ""
 }
 
-// Points the references to a record in a retiring volume at its new copy. Files keep their versions. The result's id is
-// not 0 if references are left, and the command must be repeated.
+// Points the references to a record at its new copy. The old volume must be retiring, or have another scheme. Files
+// keep their versions. The result's id is not 0 if references are left, and the command must be repeated.
 type MoveRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	From          *Extent                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`

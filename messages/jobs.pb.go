@@ -177,6 +177,67 @@ func (x *JobWork) GetAdoptBelow() uint64 {
 	return 0
 }
 
+// Compactor -> planner: what is left of the conversion job.
+type ConversionReport struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	RemainingBytes   uint64                 `protobuf:"varint,1,opt,name=remaining_bytes,json=remainingBytes,proto3" json:"remaining_bytes,omitempty"`
+	RemainingVolumes uint64                 `protobuf:"varint,2,opt,name=remaining_volumes,json=remainingVolumes,proto3" json:"remaining_volumes,omitempty"`
+	Blockers         []string               `protobuf:"bytes,3,rep,name=blockers,proto3" json:"blockers,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ConversionReport) Reset() {
+	*x = ConversionReport{}
+	mi := &file_messages_jobs_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConversionReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConversionReport) ProtoMessage() {}
+
+func (x *ConversionReport) ProtoReflect() protoreflect.Message {
+	mi := &file_messages_jobs_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConversionReport.ProtoReflect.Descriptor instead.
+func (*ConversionReport) Descriptor() ([]byte, []int) {
+	return file_messages_jobs_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ConversionReport) GetRemainingBytes() uint64 {
+	if x != nil {
+		return x.RemainingBytes
+	}
+	return 0
+}
+
+func (x *ConversionReport) GetRemainingVolumes() uint64 {
+	if x != nil {
+		return x.RemainingVolumes
+	}
+	return 0
+}
+
+func (x *ConversionReport) GetBlockers() []string {
+	if x != nil {
+		return x.Blockers
+	}
+	return nil
+}
+
 type JobStep struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`     // 0 for a change of members
@@ -193,7 +254,7 @@ type JobStep struct {
 
 func (x *JobStep) Reset() {
 	*x = JobStep{}
-	mi := &file_messages_jobs_proto_msgTypes[2]
+	mi := &file_messages_jobs_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +266,7 @@ func (x *JobStep) String() string {
 func (*JobStep) ProtoMessage() {}
 
 func (x *JobStep) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[2]
+	mi := &file_messages_jobs_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +279,7 @@ func (x *JobStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobStep.ProtoReflect.Descriptor instead.
 func (*JobStep) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{2}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *JobStep) GetId() uint64 {
@@ -288,7 +349,7 @@ type ScrubTarget struct {
 
 func (x *ScrubTarget) Reset() {
 	*x = ScrubTarget{}
-	mi := &file_messages_jobs_proto_msgTypes[3]
+	mi := &file_messages_jobs_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -300,7 +361,7 @@ func (x *ScrubTarget) String() string {
 func (*ScrubTarget) ProtoMessage() {}
 
 func (x *ScrubTarget) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[3]
+	mi := &file_messages_jobs_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -313,7 +374,7 @@ func (x *ScrubTarget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubTarget.ProtoReflect.Descriptor instead.
 func (*ScrubTarget) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{3}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ScrubTarget) GetNode() string {
@@ -353,7 +414,7 @@ type StepReport struct {
 
 func (x *StepReport) Reset() {
 	*x = StepReport{}
-	mi := &file_messages_jobs_proto_msgTypes[4]
+	mi := &file_messages_jobs_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -365,7 +426,7 @@ func (x *StepReport) String() string {
 func (*StepReport) ProtoMessage() {}
 
 func (x *StepReport) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[4]
+	mi := &file_messages_jobs_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -378,7 +439,7 @@ func (x *StepReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepReport.ProtoReflect.Descriptor instead.
 func (*StepReport) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{4}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *StepReport) GetVolume() uint64 {
@@ -441,7 +502,7 @@ type JobCrashed struct {
 
 func (x *JobCrashed) Reset() {
 	*x = JobCrashed{}
-	mi := &file_messages_jobs_proto_msgTypes[5]
+	mi := &file_messages_jobs_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -453,7 +514,7 @@ func (x *JobCrashed) String() string {
 func (*JobCrashed) ProtoMessage() {}
 
 func (x *JobCrashed) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_jobs_proto_msgTypes[5]
+	mi := &file_messages_jobs_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -466,7 +527,7 @@ func (x *JobCrashed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobCrashed.ProtoReflect.Descriptor instead.
 func (*JobCrashed) Descriptor() ([]byte, []int) {
-	return file_messages_jobs_proto_rawDescGZIP(), []int{5}
+	return file_messages_jobs_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *JobCrashed) GetJob() uint64 {
@@ -501,7 +562,11 @@ const file_messages_jobs_proto_rawDesc = "" +
 	"\x04done\x18\a \x01(\bR\x04done\x121\n" +
 	"\atargets\x18\b \x03(\v2\x17.tiercel.v1.ScrubTargetR\atargets\x12\x1f\n" +
 	"\vadopt_below\x18\t \x01(\x04R\n" +
-	"adoptBelow\"\xdd\x01\n" +
+	"adoptBelow\"\x84\x01\n" +
+	"\x10ConversionReport\x12'\n" +
+	"\x0fremaining_bytes\x18\x01 \x01(\x04R\x0eremainingBytes\x12+\n" +
+	"\x11remaining_volumes\x18\x02 \x01(\x04R\x10remainingVolumes\x12\x1a\n" +
+	"\bblockers\x18\x03 \x03(\tR\bblockers\"\xdd\x01\n" +
 	"\aJobStep\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12-\n" +
@@ -542,29 +607,30 @@ func file_messages_jobs_proto_rawDescGZIP() []byte {
 	return file_messages_jobs_proto_rawDescData
 }
 
-var file_messages_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_messages_jobs_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_messages_jobs_proto_goTypes = []any{
-	(*RunJobs)(nil),       // 0: tiercel.v1.RunJobs
-	(*JobWork)(nil),       // 1: tiercel.v1.JobWork
-	(*JobStep)(nil),       // 2: tiercel.v1.JobStep
-	(*ScrubTarget)(nil),   // 3: tiercel.v1.ScrubTarget
-	(*StepReport)(nil),    // 4: tiercel.v1.StepReport
-	(*JobCrashed)(nil),    // 5: tiercel.v1.JobCrashed
-	(*JobRow)(nil),        // 6: tiercel.v1.JobRow
-	(*JobQuarantine)(nil), // 7: tiercel.v1.JobQuarantine
-	(*VolumeRow)(nil),     // 8: tiercel.v1.VolumeRow
-	(WorkerState)(0),      // 9: tiercel.v1.WorkerState
-	(*Error)(nil),         // 10: tiercel.v1.Error
+	(*RunJobs)(nil),          // 0: tiercel.v1.RunJobs
+	(*JobWork)(nil),          // 1: tiercel.v1.JobWork
+	(*ConversionReport)(nil), // 2: tiercel.v1.ConversionReport
+	(*JobStep)(nil),          // 3: tiercel.v1.JobStep
+	(*ScrubTarget)(nil),      // 4: tiercel.v1.ScrubTarget
+	(*StepReport)(nil),       // 5: tiercel.v1.StepReport
+	(*JobCrashed)(nil),       // 6: tiercel.v1.JobCrashed
+	(*JobRow)(nil),           // 7: tiercel.v1.JobRow
+	(*JobQuarantine)(nil),    // 8: tiercel.v1.JobQuarantine
+	(*VolumeRow)(nil),        // 9: tiercel.v1.VolumeRow
+	(WorkerState)(0),         // 10: tiercel.v1.WorkerState
+	(*Error)(nil),            // 11: tiercel.v1.Error
 }
 var file_messages_jobs_proto_depIdxs = []int32{
 	1,  // 0: tiercel.v1.RunJobs.jobs:type_name -> tiercel.v1.JobWork
-	6,  // 1: tiercel.v1.JobWork.job:type_name -> tiercel.v1.JobRow
-	2,  // 2: tiercel.v1.JobWork.steps:type_name -> tiercel.v1.JobStep
-	7,  // 3: tiercel.v1.JobWork.quarantined:type_name -> tiercel.v1.JobQuarantine
-	3,  // 4: tiercel.v1.JobWork.targets:type_name -> tiercel.v1.ScrubTarget
-	8,  // 5: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
-	9,  // 6: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
-	10, // 7: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
+	7,  // 1: tiercel.v1.JobWork.job:type_name -> tiercel.v1.JobRow
+	3,  // 2: tiercel.v1.JobWork.steps:type_name -> tiercel.v1.JobStep
+	8,  // 3: tiercel.v1.JobWork.quarantined:type_name -> tiercel.v1.JobQuarantine
+	4,  // 4: tiercel.v1.JobWork.targets:type_name -> tiercel.v1.ScrubTarget
+	9,  // 5: tiercel.v1.JobStep.volume:type_name -> tiercel.v1.VolumeRow
+	10, // 6: tiercel.v1.ScrubTarget.state:type_name -> tiercel.v1.WorkerState
+	11, // 7: tiercel.v1.StepReport.error:type_name -> tiercel.v1.Error
 	8,  // [8:8] is the sub-list for method output_type
 	8,  // [8:8] is the sub-list for method input_type
 	8,  // [8:8] is the sub-list for extension type_name
@@ -585,7 +651,7 @@ func file_messages_jobs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_jobs_proto_rawDesc), len(file_messages_jobs_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -195,6 +195,7 @@ const (
 	JobKind_COMPACTION           JobKind = 5
 	JobKind_SCRUB                JobKind = 6
 	JobKind_ADAPT                JobKind = 7 // the copies that a tier wants have changed
+	JobKind_CONVERSION           JobKind = 8 // records are not stored in the erasure scheme of their rule
 )
 
 // Enum value maps for JobKind.
@@ -208,6 +209,7 @@ var (
 		5: "COMPACTION",
 		6: "SCRUB",
 		7: "ADAPT",
+		8: "CONVERSION",
 	}
 	JobKind_value = map[string]int32{
 		"JOB_KIND_UNSPECIFIED": 0,
@@ -218,6 +220,7 @@ var (
 		"COMPACTION":           5,
 		"SCRUB":                6,
 		"ADAPT":                7,
+		"CONVERSION":           8,
 	}
 )
 
@@ -2046,9 +2049,10 @@ type VolumeRow struct {
 	Gaps []*VolumeRange `protobuf:"bytes,120,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// It may hold records that are newer than a recovered catalog, so a longer copy extends it and is never trimmed.
 	// When it is dropped, the row q/<id 16 hex> keeps sealed_end and unscanned for copies that are reported later.
-	Recovered     bool           `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
-	Unscanned     []*VolumeRange `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"` // byte ranges whose records are not under /lost+found yet. Ascending
-	Erasure       uint32         `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`     // of a coded volume. Its offsets and live_bytes are those of one member
+	Recovered     bool             `protobuf:"varint,121,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	Unscanned     []*VolumeRange   `protobuf:"bytes,122,rep,name=unscanned,proto3" json:"unscanned,omitempty"`                                                                                                       // byte ranges whose records are not under /lost+found yet. Ascending
+	Erasure       uint32           `protobuf:"varint,20,opt,name=erasure,proto3" json:"erasure,omitempty"`                                                                                                           // of a coded volume. Its offsets and live_bytes are those of one member
+	ConvertBytes  map[uint32]int64 `protobuf:"bytes,220,rep,name=convert_bytes,json=convertBytes,proto3" json:"convert_bytes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"` // the live bytes that should have another scheme, by that scheme
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2263,6 +2267,13 @@ func (x *VolumeRow) GetErasure() uint32 {
 		return x.Erasure
 	}
 	return 0
+}
+
+func (x *VolumeRow) GetConvertBytes() map[uint32]int64 {
+	if x != nil {
+		return x.ConvertBytes
+	}
+	return nil
 }
 
 // tenant row: t/<tenant>
@@ -3318,7 +3329,8 @@ type ClusterRow struct {
 	CreatedUnixMs            int64                  `protobuf:"varint,10,opt,name=created_unix_ms,json=createdUnixMs,proto3" json:"created_unix_ms,omitempty"`
 	Tiers                    []*TierRow             `protobuf:"bytes,11,rep,name=tiers,proto3" json:"tiers,omitempty"`
 	IdempotencyKeysPerTenant uint32                 `protobuf:"varint,12,opt,name=idempotency_keys_per_tenant,json=idempotencyKeysPerTenant,proto3" json:"idempotency_keys_per_tenant,omitempty"`
-	Fork                     string                 `protobuf:"bytes,14,opt,name=fork,proto3" json:"fork,omitempty"` // drawn by the newest manual take-over or recovery; empty: none yet
+	ErasureUsed              bool                   `protobuf:"varint,220,opt,name=erasure_used,json=erasureUsed,proto3" json:"erasure_used,omitempty"` // some encoding rule has or had a scheme
+	Fork                     string                 `protobuf:"bytes,14,opt,name=fork,proto3" json:"fork,omitempty"`                                    // drawn by the newest manual take-over or recovery; empty: none yet
 	Brake                    *StormBrake            `protobuf:"bytes,15,opt,name=brake,proto3" json:"brake,omitempty"`
 	Failover                 bool                   `protobuf:"varint,16,opt,name=failover,proto3" json:"failover,omitempty"` // voters may be more than one, where the licence has failover
 	Settings                 *Settings              `protobuf:"bytes,17,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -3454,6 +3466,13 @@ func (x *ClusterRow) GetIdempotencyKeysPerTenant() uint32 {
 		return x.IdempotencyKeysPerTenant
 	}
 	return 0
+}
+
+func (x *ClusterRow) GetErasureUsed() bool {
+	if x != nil {
+		return x.ErasureUsed
+	}
+	return false
 }
 
 func (x *ClusterRow) GetFork() string {
@@ -4952,7 +4971,7 @@ type ExpiredRow_Gap struct {
 
 func (x *ExpiredRow_Gap) Reset() {
 	*x = ExpiredRow_Gap{}
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4964,7 +4983,7 @@ func (x *ExpiredRow_Gap) String() string {
 func (*ExpiredRow_Gap) ProtoMessage() {}
 
 func (x *ExpiredRow_Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[46]
+	mi := &file_messages_rows_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5015,7 +5034,7 @@ type IdempotencyRow_Write struct {
 
 func (x *IdempotencyRow_Write) Reset() {
 	*x = IdempotencyRow_Write{}
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5027,7 +5046,7 @@ func (x *IdempotencyRow_Write) String() string {
 func (*IdempotencyRow_Write) ProtoMessage() {}
 
 func (x *IdempotencyRow_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_messages_rows_proto_msgTypes[47]
+	mi := &file_messages_rows_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5255,7 +5274,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\tLostRange\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1b\n" +
-	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\x9e\a\n" +
+	"\tlogged_at\x18\x03 \x01(\x04R\bloggedAt\"\xae\b\n" +
 	"\tVolumeRow\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\rR\x04tier\x12-\n" +
@@ -5291,7 +5310,11 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x04gaps\x18x \x03(\v2\x17.tiercel.v1.VolumeRangeR\x04gaps\x12\x1c\n" +
 	"\trecovered\x18y \x01(\bR\trecovered\x125\n" +
 	"\tunscanned\x18z \x03(\v2\x17.tiercel.v1.VolumeRangeR\tunscanned\x12\x18\n" +
-	"\aerasure\x18\x14 \x01(\rR\aerasure\"\xf1\x02\n" +
+	"\aerasure\x18\x14 \x01(\rR\aerasure\x12M\n" +
+	"\rconvert_bytes\x18\xdc\x01 \x03(\v2'.tiercel.v1.VolumeRow.ConvertBytesEntryR\fconvertBytes\x1a?\n" +
+	"\x11ConvertBytesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xf1\x02\n" +
 	"\tTenantRow\x12\x1d\n" +
 	"\n" +
 	"used_bytes\x18\x01 \x01(\x03R\tusedBytes\x12\x14\n" +
@@ -5400,7 +5423,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x05cause\x18\x04 \x01(\tR\x05cause\x12\x1c\n" +
 	"\n" +
 	"at_unix_ms\x18\x05 \x01(\x03R\batUnixMs\x12\x14\n" +
-	"\x05index\x18\x06 \x01(\x04R\x05index\"\x9d\b\n" +
+	"\x05index\x18\x06 \x01(\x04R\x05index\"\xc1\b\n" +
 	"\n" +
 	"ClusterRow\x12\x1d\n" +
 	"\n" +
@@ -5419,7 +5442,8 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\x0fcreated_unix_ms\x18\n" +
 	" \x01(\x03R\rcreatedUnixMs\x12)\n" +
 	"\x05tiers\x18\v \x03(\v2\x13.tiercel.v1.TierRowR\x05tiers\x12=\n" +
-	"\x1bidempotency_keys_per_tenant\x18\f \x01(\rR\x18idempotencyKeysPerTenant\x12\x12\n" +
+	"\x1bidempotency_keys_per_tenant\x18\f \x01(\rR\x18idempotencyKeysPerTenant\x12\"\n" +
+	"\ferasure_used\x18\xdc\x01 \x01(\bR\verasureUsed\x12\x12\n" +
 	"\x04fork\x18\x0e \x01(\tR\x04fork\x12,\n" +
 	"\x05brake\x18\x0f \x01(\v2\x16.tiercel.v1.StormBrakeR\x05brake\x12\x1a\n" +
 	"\bfailover\x18\x10 \x01(\bR\bfailover\x120\n" +
@@ -5649,7 +5673,7 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\bDEGRADED\x10\x02\x12\x0f\n" +
 	"\vUNREACHABLE\x10\x03\x12\x12\n" +
 	"\x0eDECOMMISSIONED\x10\x04\x12\b\n" +
-	"\x04LEFT\x10\x05*\x7f\n" +
+	"\x04LEFT\x10\x05*\x8f\x01\n" +
 	"\aJobKind\x12\x18\n" +
 	"\x14JOB_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -5661,7 +5685,9 @@ const file_messages_rows_proto_rawDesc = "" +
 	"\n" +
 	"COMPACTION\x10\x05\x12\t\n" +
 	"\x05SCRUB\x10\x06\x12\t\n" +
-	"\x05ADAPT\x10\a*c\n" +
+	"\x05ADAPT\x10\a\x12\x0e\n" +
+	"\n" +
+	"CONVERSION\x10\b*c\n" +
 	"\bJobState\x12\x19\n" +
 	"\x15JOB_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5685,7 +5711,7 @@ func file_messages_rows_proto_rawDescGZIP() []byte {
 }
 
 var file_messages_rows_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_messages_rows_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_messages_rows_proto_goTypes = []any{
 	(VolumeState)(0),             // 0: tiercel.v1.VolumeState
 	(VersioningState)(0),         // 1: tiercel.v1.VersioningState
@@ -5741,17 +5767,18 @@ var file_messages_rows_proto_goTypes = []any{
 	(*ActivationRow)(nil),        // 51: tiercel.v1.ActivationRow
 	nil,                          // 52: tiercel.v1.FileRow.MetaEntry
 	(*LinkStamp_Seen)(nil),       // 53: tiercel.v1.LinkStamp.Seen
-	(*ExpiredRow_Gap)(nil),       // 54: tiercel.v1.ExpiredRow.Gap
-	(*IdempotencyRow_Write)(nil), // 55: tiercel.v1.IdempotencyRow.Write
-	nil,                          // 56: tiercel.v1.CommandResult.DetailsEntry
-	(*Encoding)(nil),             // 57: tiercel.v1.Encoding
-	(*Encryption)(nil),           // 58: tiercel.v1.Encryption
-	(*Release)(nil),              // 59: tiercel.v1.Release
-	(*ReleaseDirectoryRow)(nil),  // 60: tiercel.v1.ReleaseDirectoryRow
-	(*ContentByKey)(nil),         // 61: tiercel.v1.ContentByKey
-	(*LifecycleTotals)(nil),      // 62: tiercel.v1.LifecycleTotals
-	(*BackupPin)(nil),            // 63: tiercel.v1.BackupPin
-	(*ChangeRelease)(nil),        // 64: tiercel.v1.ChangeRelease
+	nil,                          // 54: tiercel.v1.VolumeRow.ConvertBytesEntry
+	(*ExpiredRow_Gap)(nil),       // 55: tiercel.v1.ExpiredRow.Gap
+	(*IdempotencyRow_Write)(nil), // 56: tiercel.v1.IdempotencyRow.Write
+	nil,                          // 57: tiercel.v1.CommandResult.DetailsEntry
+	(*Encoding)(nil),             // 58: tiercel.v1.Encoding
+	(*Encryption)(nil),           // 59: tiercel.v1.Encryption
+	(*Release)(nil),              // 60: tiercel.v1.Release
+	(*ReleaseDirectoryRow)(nil),  // 61: tiercel.v1.ReleaseDirectoryRow
+	(*ContentByKey)(nil),         // 62: tiercel.v1.ContentByKey
+	(*LifecycleTotals)(nil),      // 63: tiercel.v1.LifecycleTotals
+	(*BackupPin)(nil),            // 64: tiercel.v1.BackupPin
+	(*ChangeRelease)(nil),        // 65: tiercel.v1.ChangeRelease
 }
 var file_messages_rows_proto_depIdxs = []int32{
 	8,  // 0: tiercel.v1.NamedBucket.row:type_name -> tiercel.v1.BucketRow
@@ -5759,70 +5786,71 @@ var file_messages_rows_proto_depIdxs = []int32{
 	11, // 2: tiercel.v1.MultipartRow.assembly:type_name -> tiercel.v1.Assembly
 	12, // 3: tiercel.v1.ListedUpload.ref:type_name -> tiercel.v1.MultipartRef
 	10, // 4: tiercel.v1.ListedUpload.row:type_name -> tiercel.v1.MultipartRow
-	57, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
+	58, // 5: tiercel.v1.Extent.encoding:type_name -> tiercel.v1.Encoding
 	14, // 6: tiercel.v1.FileRow.extents:type_name -> tiercel.v1.Extent
 	52, // 7: tiercel.v1.FileRow.meta:type_name -> tiercel.v1.FileRow.MetaEntry
 	16, // 8: tiercel.v1.FileRow.digests:type_name -> tiercel.v1.Digests
 	19, // 9: tiercel.v1.FileRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	17, // 10: tiercel.v1.FileRow.lock:type_name -> tiercel.v1.ObjectLock
-	58, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
+	59, // 11: tiercel.v1.FileRow.encryption:type_name -> tiercel.v1.Encryption
 	53, // 12: tiercel.v1.LinkStamp.seen:type_name -> tiercel.v1.LinkStamp.Seen
 	19, // 13: tiercel.v1.LinkStamp.activation:type_name -> tiercel.v1.LinkStamp
-	59, // 14: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
+	60, // 14: tiercel.v1.ReleaseRow.release:type_name -> tiercel.v1.Release
 	19, // 15: tiercel.v1.ReleaseRow.link_stamp:type_name -> tiercel.v1.LinkStamp
 	20, // 16: tiercel.v1.ListedRelease.row:type_name -> tiercel.v1.ReleaseRow
-	60, // 17: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
+	61, // 17: tiercel.v1.ListedRelease.owner:type_name -> tiercel.v1.ReleaseDirectoryRow
 	14, // 18: tiercel.v1.ManifestRow.extents:type_name -> tiercel.v1.Extent
 	0,  // 19: tiercel.v1.VolumeRow.state:type_name -> tiercel.v1.VolumeState
 	23, // 20: tiercel.v1.VolumeRow.members:type_name -> tiercel.v1.VolumeMember
 	24, // 21: tiercel.v1.VolumeRow.lost:type_name -> tiercel.v1.LostRange
-	61, // 22: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
+	62, // 22: tiercel.v1.VolumeRow.encrypted:type_name -> tiercel.v1.ContentByKey
 	43, // 23: tiercel.v1.VolumeRow.gaps:type_name -> tiercel.v1.VolumeRange
 	43, // 24: tiercel.v1.VolumeRow.unscanned:type_name -> tiercel.v1.VolumeRange
-	28, // 25: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
-	27, // 26: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
-	29, // 27: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
-	1,  // 28: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
-	18, // 29: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
-	54, // 30: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
-	29, // 31: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
-	62, // 32: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
-	62, // 33: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
-	34, // 34: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
-	49, // 35: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
-	55, // 36: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
-	2,  // 37: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
-	38, // 38: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
-	2,  // 39: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
-	2,  // 40: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
-	48, // 41: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
-	47, // 42: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
-	44, // 43: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
-	42, // 44: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
-	43, // 45: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
-	41, // 46: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
-	43, // 47: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
-	63, // 48: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
-	40, // 49: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
-	3,  // 50: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
-	4,  // 51: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
-	46, // 52: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
-	56, // 53: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
-	59, // 54: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
-	5,  // 55: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
-	64, // 56: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
-	59, // 57: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
-	6,  // 58: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
-	7,  // 59: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
-	19, // 60: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
-	19, // 61: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
-	19, // 62: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
-	59, // 63: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	54, // 25: tiercel.v1.VolumeRow.convert_bytes:type_name -> tiercel.v1.VolumeRow.ConvertBytesEntry
+	28, // 26: tiercel.v1.TenantRow.version_clock:type_name -> tiercel.v1.VersionClock
+	27, // 27: tiercel.v1.TenantRow.file_limit:type_name -> tiercel.v1.FileLimit
+	29, // 28: tiercel.v1.VersionClock.span:type_name -> tiercel.v1.ClockSpan
+	1,  // 29: tiercel.v1.VersioningRow.state:type_name -> tiercel.v1.VersioningState
+	18, // 30: tiercel.v1.VersioningRow.lock:type_name -> tiercel.v1.LockRule
+	55, // 31: tiercel.v1.ExpiredRow.gaps:type_name -> tiercel.v1.ExpiredRow.Gap
+	29, // 32: tiercel.v1.ExpiredRow.spans:type_name -> tiercel.v1.ClockSpan
+	63, // 33: tiercel.v1.ExpiryRow.totals:type_name -> tiercel.v1.LifecycleTotals
+	63, // 34: tiercel.v1.ExpiryRow.reported:type_name -> tiercel.v1.LifecycleTotals
+	34, // 35: tiercel.v1.SessionRow.results:type_name -> tiercel.v1.SessionResult
+	49, // 36: tiercel.v1.SessionResult.result:type_name -> tiercel.v1.CommandResult
+	56, // 37: tiercel.v1.IdempotencyRow.writes:type_name -> tiercel.v1.IdempotencyRow.Write
+	2,  // 38: tiercel.v1.WorkerRow.state:type_name -> tiercel.v1.WorkerState
+	38, // 39: tiercel.v1.WorkerRow.transitions:type_name -> tiercel.v1.WorkerTransition
+	2,  // 40: tiercel.v1.WorkerTransition.from:type_name -> tiercel.v1.WorkerState
+	2,  // 41: tiercel.v1.WorkerTransition.to:type_name -> tiercel.v1.WorkerState
+	48, // 42: tiercel.v1.ClusterRow.tiers:type_name -> tiercel.v1.TierRow
+	47, // 43: tiercel.v1.ClusterRow.brake:type_name -> tiercel.v1.StormBrake
+	44, // 44: tiercel.v1.ClusterRow.settings:type_name -> tiercel.v1.Settings
+	42, // 45: tiercel.v1.ClusterRow.license:type_name -> tiercel.v1.LicenseRow
+	43, // 46: tiercel.v1.ClusterRow.set_aside:type_name -> tiercel.v1.VolumeRange
+	41, // 47: tiercel.v1.ClusterRow.term_starts:type_name -> tiercel.v1.TermStart
+	43, // 48: tiercel.v1.ClusterRow.never_given:type_name -> tiercel.v1.VolumeRange
+	64, // 49: tiercel.v1.ClusterRow.pins:type_name -> tiercel.v1.BackupPin
+	40, // 50: tiercel.v1.ClusterRow.maintenance:type_name -> tiercel.v1.MaintenanceRow
+	3,  // 51: tiercel.v1.JobRow.kind:type_name -> tiercel.v1.JobKind
+	4,  // 52: tiercel.v1.JobRow.state:type_name -> tiercel.v1.JobState
+	46, // 53: tiercel.v1.JobRow.quarantined:type_name -> tiercel.v1.JobQuarantine
+	57, // 54: tiercel.v1.CommandResult.details:type_name -> tiercel.v1.CommandResult.DetailsEntry
+	60, // 55: tiercel.v1.CommandResult.release:type_name -> tiercel.v1.Release
+	5,  // 56: tiercel.v1.StagingRow.state:type_name -> tiercel.v1.StagingRow.State
+	65, // 57: tiercel.v1.ActivationRow.request:type_name -> tiercel.v1.ChangeRelease
+	60, // 58: tiercel.v1.ActivationRow.release:type_name -> tiercel.v1.Release
+	6,  // 59: tiercel.v1.ActivationRow.pass:type_name -> tiercel.v1.ActivationRow.Pass
+	7,  // 60: tiercel.v1.ActivationRow.kind:type_name -> tiercel.v1.ActivationRow.Kind
+	19, // 61: tiercel.v1.ActivationRow.stamp:type_name -> tiercel.v1.LinkStamp
+	19, // 62: tiercel.v1.ActivationRow.replaced:type_name -> tiercel.v1.LinkStamp
+	19, // 63: tiercel.v1.ActivationRow.offered:type_name -> tiercel.v1.LinkStamp
+	60, // 64: tiercel.v1.ActivationRow.arrived:type_name -> tiercel.v1.Release
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_messages_rows_proto_init() }
@@ -5842,7 +5870,7 @@ func file_messages_rows_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_messages_rows_proto_rawDesc), len(file_messages_rows_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
