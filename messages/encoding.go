@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"bytes"
 	"cmp"
 	"math/bits"
 	"slices"
@@ -27,6 +28,12 @@ func EncodingOf(e model.Encoding) *Encoding {
 // Model is the inverse of EncodingOf.
 func (x *Encoding) Model() model.Encoding {
 	return model.Encoding{ContentBytes: x.GetContentBytes(), CRC: x.GetCrc32C(), Key: model.KeyID(x.GetKey())}
+}
+
+// Satisfies reports whether content with this encryption can serve a file that needs wanted. Both may be nil.
+func (x *Encryption) Satisfies(wanted *Encryption) bool {
+	return wanted == nil ||
+		x.GetMode() == wanted.Mode && x.GetKeyName() == wanted.KeyName && bytes.Equal(x.GetVerifier(), wanted.Verifier)
 }
 
 // Scheme returns how a volume, which may be nil, stores its records.

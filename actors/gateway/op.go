@@ -104,7 +104,7 @@ func (g *Gateway) enqueue(ctx *runtime.Context, h *messages.Header, o *op) bool 
 	g.nextID++
 	o.id = g.nextID
 	if o.write == 0 {
-		o.write, o.needs = o.id, uint64(len(o.body))
+		o.write, o.needs = o.id, o.contentBytes()
 	}
 	o.budget = g.budget(h)
 	o.deadline = g.now.Add(o.budget)
@@ -295,4 +295,17 @@ func appendUnique(list []uint64, v uint64) []uint64 {
 		return list
 	}
 	return append(list, v)
+}
+
+// contentBytes returns how many bytes of its file the body holds.
+func (o *op) contentBytes() uint64 {
+	if o.encoding != nil {
+		return uint64(o.encoding.ContentBytes)
+	}
+	return uint64(len(o.body))
+}
+
+// tooLarge reports whether the body or its content exceeds one record.
+func (o *op) tooLarge() bool {
+	return o.contentBytes() > model.MaxExtentBytes || len(o.body) > model.MaxBodyBytes
 }

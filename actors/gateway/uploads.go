@@ -23,7 +23,7 @@ type upload struct {
 	lastActive time.Time
 	parts      uint64 // parts accepted
 	staged     uint64 // extents in the log
-	bytes      uint64 // bytes accepted
+	bytes      uint64 // bytes of content accepted
 	logID      uint64
 	begun      uint64 // sequence of an unanswered part that may have created it in the log
 	failed     bool
@@ -134,7 +134,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	u, err := g.uploadOf(m.Upload)
 	switch {
 	case err != nil:
-	case len(m.Body) == 0 || len(m.Body) > model.MaxExtentBytes:
+	case len(m.Body) == 0 || o.tooLarge():
 		err = model.Errorf(model.CodeInvalidArgument, "upload", "a part must have 1 to %d bytes", model.MaxExtentBytes)
 	case m.Part < u.staged ||
 		slices.ContainsFunc(g.lanes[uploadLane(u)], func(o *op) bool { return !o.content || o.part == m.Part }):
@@ -147,7 +147,8 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	}
 	u.lastActive = ctx.Now()
 	o.upload, o.lanes = u, []string{uploadLane(u)}
-	o.write, o.needs = u.id, max(u.file.SizeBytes, u.bytes+uint64(len(m.Body)))
+	bytes := o.contentBytes()
+	o.write, o.needs = u.id, max(u.file.SizeBytes, u.bytes+bytes)
 	o.file = &messages.FileAttributes{
 		Tenant: u.file.Tenant, Path: u.file.Path, TierAsked: u.file.TierAsked, Part: u.file.Part,
 	}
@@ -161,7 +162,7 @@ func (g *Gateway) onUploadPart(ctx *runtime.Context, m *messages.UploadPart) {
 	}
 	if g.admit(ctx, m.Header, o) {
 		u.parts++
-		u.bytes += uint64(len(m.Body))
+		u.bytes += bytes
 		slices.SortFunc(g.lanes[uploadLane(u)], func(a, b *op) int { return cmp.Compare(a.part, b.part) })
 	}
 }

@@ -36,7 +36,7 @@ func newPut(m *messages.Put) (*op, error) {
 		}
 		return &messages.Command{IdempotencyKey: key, Kind: &messages.Command_PutFile{PutFile: put}}
 	}
-	return o, checkPut(o.file, key, m.GetBody())
+	return o, checkPut(o, key)
 }
 
 // cloneAttributes makes a shallow copy of f, because the gateway may set the tier and a message must not change after
@@ -45,13 +45,14 @@ func cloneAttributes(f *messages.FileAttributes) *messages.FileAttributes {
 	return new(messages.FileAttributes).CopyFrom(f)
 }
 
-func checkPut(f *messages.FileAttributes, idempotencyKey string, body []byte) error {
-	if err := checkFile(f, idempotencyKey); err != nil {
+func checkPut(o *op, idempotencyKey string) error {
+	if err := checkFile(o.file, idempotencyKey); err != nil {
 		return err
 	}
-	if len(body) > model.MaxExtentBytes {
+	if o.tooLarge() {
 		return model.Errorf(model.CodeTooLarge, "put",
-			"a body of %d bytes must be sent as an upload in parts of at most %d", len(body), model.MaxExtentBytes)
+			"a body of %d bytes must be sent as an upload in parts of at most %d", o.contentBytes(),
+			model.MaxExtentBytes)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func (a *audit) problem(format string, args ...any) {
 func (a *audit) extents(key string, extents []*messages.Extent) (held uint64) {
 	wrong := ""
 	for i, e := range extents {
-		held += e.BodyBytes
+		held += e.ContentBytes()
 		a.reference(key, storage.RecordAt(e), extents[:i])
 		if wrong == "" {
 			wrong = wrongExtent(a.c.state.VolumeByID[e.Volume], e)

@@ -123,7 +123,7 @@ func (a *audit) chunks(id uint64) {
 		row := &messages.ManifestRow{}
 		_ = proto.Unmarshal([]byte(value), row) // manifestRow reports it
 		for _, e := range row.Extents {
-			extents, size = extents+1, size+e.BodyBytes
+			extents, size = extents+1, size+e.ContentBytes()
 		}
 		next++
 		return true

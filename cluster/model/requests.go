@@ -43,6 +43,9 @@ type PutRequest struct {
 	FinalPath string
 	// Encryption is what the client asks for. Without a mode, the rule of the path decides.
 	Encryption Encryption
+	// Inherited is the encryption of a copy's source. It applies if neither Encryption nor the rule asks for one,
+	// unless it has a customer's key.
+	Inherited Encryption
 	// Digest is given the whole content before Late is called; nil: there is none. Large content is hashed while it is
 	// written to disk.
 	Digest hash.Hash

@@ -65,7 +65,7 @@ func locate(extents []*messages.Extent, volumes []*messages.VolumeRow, span pars
 	var end int64
 	for _, e := range extents {
 		from := max(end, span.From)
-		end += int64(e.BodyBytes)
+		end += int64(e.ContentBytes())
 		length, nodes := min(end, span.To)-from, holders[e.Volume]
 		switch last := len(ranges) - 1; {
 		case length <= 0:

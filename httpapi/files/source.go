@@ -89,7 +89,7 @@ func (f *Source) resolve(ctx context.Context) error {
 	}
 	var sum uint64
 	for _, e := range extents {
-		sum += e.BodyBytes
+		sum += e.ContentBytes()
 	}
 	if sum != f.Row.SizeBytes {
 		return model.Errorf(model.CodeCorrupt, "get",
@@ -103,14 +103,14 @@ func (f *Source) readOnce(ctx context.Context, offset, to, limit int64, dst []by
 	if offset < f.start {
 		f.at, f.start = 0, 0
 	}
-	for f.start+int64(f.extents[f.at].BodyBytes) <= offset {
-		f.start += int64(f.extents[f.at].BodyBytes)
+	for f.start+int64(f.extents[f.at].ContentBytes()) <= offset {
+		f.start += int64(f.extents[f.at].ContentBytes())
 		f.at++
 	}
 	e := f.extents[f.at]
 	from := offset - f.start
-	end := min(to-f.start, int64(e.BodyBytes), from+limit)
-	if aligned := end / AlignBytes * AlignBytes; aligned > from && end < min(to-f.start, int64(e.BodyBytes)) {
+	end := min(to-f.start, int64(e.ContentBytes()), from+limit)
+	if aligned := end / AlignBytes * AlignBytes; aligned > from && end < min(to-f.start, int64(e.ContentBytes())) {
 		end = aligned
 	}
 	if err := f.keep(ctx, end < to-f.start); err != nil {

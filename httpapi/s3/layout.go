@@ -91,7 +91,7 @@ func (r *request) partSizes(row *messages.FileRow) ([]uint64, error) {
 		sizes := make([]uint64, count)
 		for i, n := range numbers[1:] {
 			for ; n > 0 && len(extents) > 0; n, extents = n-1, extents[1:] {
-				sizes[i] += extents[0].BodyBytes
+				sizes[i] += extents[0].ContentBytes()
 			}
 		}
 		if crcOf(sizes) == numbers[0] {

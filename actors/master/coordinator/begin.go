@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -138,7 +139,7 @@ func (c *Coordinator) lookupQuotas(ctx *runtime.Context) {
 	for _, a := range q.checking {
 		usage.Writes = append(usage.Writes, &messages.QuotaQuestion{
 			Part:   a.item.Part,
-			Tenant: a.item.Tenant, Path: a.item.Path, Tier: a.item.Tier, Bytes: max(a.item.WriteBytes, a.item.Bytes),
+			Tenant: a.item.Tenant, Path: a.item.Path, Tier: a.item.Tier, Bytes: cmp.Or(a.item.WriteBytes, a.item.Bytes),
 		})
 	}
 	q.lookup, q.since = c.requestUsage(ctx, usage), ctx.Now()
@@ -210,7 +211,7 @@ func (c *Coordinator) admitWrites(ctx *runtime.Context, judged []waitingWrite, r
 			quota.Request{
 				Key: quota.Key{Session: a.session, Write: a.item.Write}, Tenant: a.item.Tenant, MoreBytes: w.MoreBytes,
 				Upload: a.item.Upload,
-				Bytes:  quota.Charge(c.Cluster, a.item.Tier, max(a.item.WriteBytes, a.item.Bytes)),
+				Bytes:  quota.Charge(c.Cluster, a.item.Tier, cmp.Or(a.item.WriteBytes, a.item.Bytes)),
 			},
 			ctx.Now())
 		if err != nil {

@@ -13,14 +13,15 @@ import (
 // compaction would delete it otherwise.
 func (c *State) putFound(e core.Entry, put *messages.PutFile) *messages.CommandResult {
 	file := put.File
-	if len(put.Extents) != 1 || put.Extents[0].GetBodyBytes() != file.SizeBytes {
+	if len(put.Extents) != 1 || put.Extents[0].ContentBytes() != file.SizeBytes {
 		return refusal.BadField("extents")
 	}
 	x, key := put.Extents[0], FileKey(file.Tenant, file.Path)
 	switch v := c.VolumeByID[x.GetVolume()]; {
 	case v == nil || !v.Row.Recovered || v.Row.State != messages.VolumeState_SEALED || v.Row.Tier != file.Tier:
 		return refusal.New("volume_unknown", "volume", refusal.Decimal(x.GetVolume()))
-	case x.Generation == 0 || x.Generation > v.Row.Generation || x.RecordBytes <= x.BodyBytes ||
+	case x.Generation == 0 || x.Generation > v.Row.Generation || !storage.ValidExtent(x, v.Row.Scheme()) ||
+		x.RecordBytes <= v.Row.Scheme().MemberBytes(x.BodyBytes) ||
 		x.RecordBytes > v.Row.SealedEnd || x.Offset > v.Row.SealedEnd-x.RecordBytes:
 		return refusal.New("bad_extent", "extent", "0")
 	case c.FileAt(key) != nil, c.consistsOf(c.FileAt(FileKey(file.Tenant, put.GetFoundFor())), put):

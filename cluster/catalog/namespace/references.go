@@ -176,7 +176,7 @@ func (c *State) MoveRecord(move *messages.MoveRecord) *messages.CommandResult {
 			if storage.RecordAt(e) != from {
 				continue
 			}
-			if e.BodyBytes != move.To.BodyBytes {
+			if e.BodyBytes != move.To.BodyBytes || e.Encoding.Model() != move.To.Encoding.Model() {
 				return refusal.New("size_mismatch", "size_bytes", refusal.Decimal(e.BodyBytes),
 					"held_bytes", refusal.Decimal(move.To.BodyBytes))
 			}

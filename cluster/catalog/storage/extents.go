@@ -5,6 +5,7 @@ import (
 
 	"tiercel/cluster/catalog/core"
 	"tiercel/cluster/catalog/refusal"
+	"tiercel/cluster/model"
 	"tiercel/messages"
 )
 
@@ -39,11 +40,13 @@ func ExtentState(vol *messages.VolumeRow, e *messages.Extent) Condition {
 // stands for the tier of the first one. held is the number of content bytes in them.
 func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint64, refused *messages.CommandResult) {
 	for i, e := range extents {
-		if e.GetRecordBytes() == 0 || e.RecordBytes > core.MaxRecordBytes || e.BodyBytes > e.RecordBytes ||
-			e.Offset > core.MaxVolumeBytes {
+		v, scheme := c.VolumeByID[e.GetVolume()], model.SchemeOf(model.MaxDataFragments, 1)
+		if v != nil {
+			scheme = v.Row.Scheme()
+		}
+		if !ValidExtent(e, scheme) {
 			return 0, refusal.New("bad_extent", "extent", strconv.Itoa(i))
 		}
-		v := c.VolumeByID[e.Volume]
 		if v == nil {
 			return 0, refusal.New("volume_unknown", "volume", refusal.Decimal(e.Volume))
 		}
@@ -53,9 +56,16 @@ func (c *State) CheckExtents(extents []*messages.Extent, tier uint32) (held uint
 		if refused := checkExtent(v.Row, e, tier); refused != nil {
 			return 0, refused
 		}
-		held += e.BodyBytes
+		held += e.ContentBytes()
 	}
 	return held, nil
+}
+
+// ValidExtent reports whether the sizes of an extent, which may be nil, are possible in a volume of a scheme.
+func ValidExtent(e *messages.Extent, scheme model.Scheme) bool {
+	return e.GetRecordBytes() > 0 && e.RecordBytes <= core.MaxRecordBytes && e.Offset <= core.MaxVolumeBytes &&
+		e.BodyBytes <= e.RecordBytes*uint64(scheme.Data()) &&
+		(e.Encoding == nil || e.BodyBytes > 0 && e.ContentBytes() > 0 && e.ContentBytes() <= model.MaxExtentBytes)
 }
 
 // checkExtent checks an extent against the row of its volume.

@@ -125,7 +125,7 @@ func (c *State) nextStep(
 		}
 		s.added, s.Extents, s.NextChunk = append(s.added, extents...), s.Extents+uint64(len(extents)), s.NextChunk+1
 		for _, x := range extents {
-			s.SizeBytes += x.BodyBytes
+			s.SizeBytes += x.ContentBytes()
 		}
 		switch {
 		case len(extents) > 0 && row.Tier != tier:
